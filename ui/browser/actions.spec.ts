@@ -36,14 +36,14 @@ test("an action is requested on an incident, approved by another person, and sto
   };
 
   await visit("/resources/service:shop", "operator", "ann");
-  await expect(button("Run restart…")).toBeVisible();
+  await expect(button("Run restart")).toBeVisible();
   await page.getByRole("link", { name: /^Incident \d/ }).click();
   await expect(page.getByRole("heading", { name: "Timeline" })).toBeVisible();
-  await button("Run restart…").click();
+  await button("Run restart").click();
   await expect(dialog).toContainText(/restart.*service:shop.*another person approves/);
   expect(await pageProblems(page)).toEqual([]);
-  await button("Run restart").click();
-  await button("Approve…").click();
+  await dialog.getByRole("button", { name: "Run restart" }).click();
+  await button("Approve").click();
   await button("Approve run 1").click();
   await expect(dialog.getByRole("status")).toContainText("another person");
 
@@ -53,23 +53,24 @@ test("an action is requested on an incident, approved by another person, and sto
   expect(calls).toBe(0);
 
   await visit("/", "operator", "bob");
+  await page.getByRole("link", { name: "Alerts", exact: true }).click();
   await page.getByRole("link", { name: "Actions", exact: true }).click();
-  await button("Approve…").first().click();
+  await button("Approve").first().click();
   await button("Approve run 1").click();
   await button("Output").click();
   await expect(dialog).toContainText(OUTPUT);
   await expect(dialog).toContainText("Approved by bob");
   expect([calls, await pageProblems(page)]).toEqual([1, []]);
   await button("Close").click();
-  await button("Stop all…").click();
+  await button("Stop all").click();
   await button("Stop all actions").click();
   await expect(page.getByText("stopped by bob")).toBeVisible();
-  await expect(button("Resume…")).toBeHidden();
+  await expect(button("Resume")).toBeHidden();
 
   await page.setViewportSize({ width: 360, height: 740 });
   await visit("/actions", "admin", "eve");
-  await button("Resume…").click();
+  await button("Resume").click();
   await button("Resume actions").click();
-  await expect(button("Stop all…")).toBeVisible();
+  await expect(button("Stop all")).toBeVisible();
   expect(await pageProblems(page)).toEqual([]);
 });

@@ -21,6 +21,11 @@ async function expectAccessible(page: Page): Promise<void> {
   await page.setViewportSize({ width: 1440, height: 900 });
 }
 
+async function openReport(page: Page, name: string): Promise<void> {
+  await page.getByRole("link", { name: "Reports", exact: true }).click();
+  await page.getByRole("navigation", { name: "Reports" }).getByRole("link", { name }).click();
+}
+
 async function pollText(node: Node, path: string, pattern: RegExp): Promise<void> {
   await expect.poll(async () => JSON.stringify(await node.request("GET", path)), POLL).toMatch(pattern);
 }
@@ -39,25 +44,25 @@ test("history becomes forecasts, recommendations, bands, anomalies and suspects"
     );
     await pollText(node, `${ANALYSIS}/recommendations`, /nas.*kubectl/);
     await page.goto(`${node.url}/ui/`);
-    await page.getByRole("link", { name: "Capacity" }).click();
+    await openReport(page, "Capacity");
     const rows = card(page, "What runs out first").getByRole("row");
-    await expect(rows.nth(1)).toHaveText(/database:orders.*full in \d+ days \(80 %: \d+ to \d+\)/);
-    await expect(rows.nth(2)).toHaveText(/host:n1.*Disk usage: _var.*full in.*82.* %\+\d/);
-    await expect(page.getByRole("link", { name: "host:new" })).toBeHidden();
+    await expect(rows.nth(1)).toHaveText(/^orders.*full in \d+ days \(80 %: \d+ to \d+\)/);
+    await expect(rows.nth(2)).toHaveText(/^n1.*Disk usage: _var.*full in.*82.* %\+\d/);
+    await expect(page.getByRole("link", { name: /^new\b/ })).toBeHidden();
     await page.getByText(/not growing, \d+ without enough data/).click();
-    await expect(page.getByRole("row", { name: "host:new" })).toContainText("not enough data");
+    await expect(page.getByRole("row", { name: /^new\b/ })).toContainText("not enough data");
     await expect(page.getByRole("row", { name: "prod 3 Memory" })).toContainText("without eu-1adoes not fit");
     await expect(card(page, "Recommendations").locator("pre")).toContainText("kubectl");
     await expect(card(page, "Signs of coming failure")).toContainText("sdb");
     await expectAccessible(page);
     await page.getByLabel("Kind of capacity").selectOption("disk");
-    await expect(rows.nth(1)).toContainText("host:n1");
+    await expect(rows.nth(1)).toContainText("n1");
   });
 
   await test.step("a chart has its anomaly and its usual range, which is loaded once", async () => {
     await pollText(node, `${ANALYSIS}/anomalies`, /service:shop/);
-    await page.getByRole("link", { name: "Analysis" }).click();
-    const anomaly = page.getByRole("row", { name: /service:shop.*Spike/ }).first();
+    await openReport(page, "Anomalies");
+    const anomaly = page.getByRole("row", { name: /shop.*Spike/ }).first();
     await expect(anomaly).toContainText("Duration");
     await expectAccessible(page);
     let baselines = 0;
@@ -79,8 +84,7 @@ test("history becomes forecasts, recommendations, bands, anomalies and suspects"
   });
 
   await test.step("the doctor and the scorecard", async () => {
-    await page.getByRole("link", { name: "Analysis" }).click();
-    await page.getByRole("link", { name: "Doctor" }).click();
+    await openReport(page, "Doctor");
     await expect(page.getByRole("region", { name: "Summary" })).toHaveText(/Score\d+ of 100/);
     await expect(card(page, "Blind spots")).toHaveText(/Fix:.*bellwether backup/s);
     await expectAccessible(page);
@@ -95,11 +99,11 @@ test("history becomes forecasts, recommendations, bands, anomalies and suspects"
     const id = incidents.find(({ title }) => title.includes("service:cart is CRITICAL"))?.id;
     await pollText(node, `${ANALYSIS}/causes?incident=${id}`, /query_ms/);
     await page.goto(`${node.url}/ui/incidents/${id}`);
-    await expect(card(page, "What changed?").getByRole("listitem").first()).toHaveText(/database:orders.*query_ms/);
+    await expect(card(page, "What changed before?").getByRole("listitem").first()).toHaveText(/^orders.*query_ms/);
     await expectAccessible(page);
     await page.goto(`${node.url}/ui/resources/service:shop?t=30d`);
     await page.getByRole("link", { name: "What changed?" }).click();
-    await expect(card(page, "What changed?")).toHaveText(/For service:shop.*last 7 days.*Recorded changes/);
+    await expect(card(page, "What changed?")).toHaveText(/For shop.*last 7 days.*Recorded changes/);
   });
 });
 
@@ -109,13 +113,13 @@ test("the maintenance dialog shows the impact, and saves without it", async ({ s
   await node.declare("service:shop", { depends_on: ["database:orders"] });
   await page.goto(`${node.url}/ui/resources/database:orders`);
   await expect(card(page, "If this were down")).toContainText("1 other resource would be down.");
-  await page.getByRole("button", { name: "Maintenance…" }).click();
+  await page.getByRole("button", { name: "Maintenance" }).click();
   await expect(page.getByRole("dialog").getByRole("row", { name: "service:shop" })).toContainText("depends on");
   await expectAccessible(page);
   await page.keyboard.press("Escape");
 
   await page.route("**/analysis/impact?*", (route) => route.abort());
-  await page.getByRole("button", { name: "Maintenance…" }).click();
+  await page.getByRole("button", { name: "Maintenance" }).click();
   await expect(page.getByRole("dialog")).toContainText("The impact is unavailable");
   await page.getByRole("button", { name: "Start maintenance" }).click();
   await expect(page.getByText("Maintenance started for database:orders")).toBeVisible();
@@ -146,7 +150,7 @@ test("the threshold dialog and the editor set and preserve forecast and adaptive
   await expect.poll(thresholds).toHaveProperty("spool_percent.exhausted_within", "5d");
 
   await page.goto(`${node.url}/ui/resources/job/edit`);
-  await page.getByText("Labels, thresholds and other settings").click();
+  await page.getByText("Thresholds and more conditions").click();
   await page.getByLabel("Floor").first().fill("30");
   await save();
   await expect.poll(thresholds).toMatchObject({
@@ -168,7 +172,7 @@ test("a disabled analysis is explained, and a selector hides the views that it f
   await expect(page.getByText("The analysis is disabled")).toBeVisible();
   await page.goto(`${node.url}/ui/analysis/scorecard`);
   await expect(page.getByText("a token that has no selector")).toBeVisible();
-  await expect(page.getByRole("navigation", { name: "Analysis" })).toHaveText("AnomaliesWhat changed?Doctor");
+  await expect(page.getByRole("navigation", { name: "Reports" })).toHaveText(/AnomaliesChangesDoctor(?!Scorecard)/);
   await page.goto(`${node.url}/ui/resources/service:shop`);
   await expect(page.getByRole("img", { name: "Run time over time" })).toBeVisible();
   await expect(page.locator(".inline-warning")).toHaveCount(0);

@@ -1,4 +1,4 @@
-// Adding, testing, replacing and deleting a receiver.
+// Adding, testing, editing and deleting a receiver.
 
 import { once } from "node:events";
 import { createServer } from "node:http";
@@ -35,13 +35,15 @@ test("a receiver that is added in the browser is notified", async ({ start, page
   await expect(page.getByText("The test failed.")).toContainText("HTTP 404 <b>no_hook");
   expect(await pageProblems(page)).toEqual([]);
 
-  await click("Replace webhook");
+  await click("Edit receiver webhook");
+  await click("Change Webhook");
   await save(`${hook}/good`);
   await click("Send test to webhook");
   await expect(page.getByRole("row", { name: /webhook/ })).toContainText(/Sent .* ago/);
   await expect.poll(() => node.request("GET", "/api/v1/incidents/1")).toMatchObject({ notified: ["webhook"] });
 
-  await click("Delete webhook");
+  await click("More actions for receiver webhook");
+  await page.getByRole("menuitem", { name: "Delete" }).click();
   await click("Delete");
   await expect(page.getByText("No one will be notified")).toBeVisible();
   server.close();

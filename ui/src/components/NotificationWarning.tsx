@@ -11,7 +11,7 @@ export function NotificationWarning() {
     return (
       <Warning>
         No one will be notified of outages: {data.warning}.{" "}
-        <Link href="/receivers" className="receiver-link">
+        <Link href="/receivers" className="text-link">
           Set up notifications
         </Link>
       </Warning>
@@ -20,7 +20,7 @@ export function NotificationWarning() {
   return (
     <Warning>
       The latest message to every receiver failed.{" "}
-      <Link href="/receivers" className="receiver-link">
+      <Link href="/receivers" className="text-link">
         See the errors
       </Link>
     </Warning>

@@ -2,7 +2,7 @@
 
 import { type ApiError, write } from "../api/client";
 import { displayName, usePermissions } from "../api/session";
-import type { Health, Incident } from "../api/types";
+import type { Health, Incident, Labels } from "../api/types";
 import { now } from "../base/clock";
 import { Store, useStore } from "../base/store";
 import { Dialog } from "./layout";
@@ -29,19 +29,26 @@ async function updateAcknowledgements(ids: number[], method: string, body?: obje
   }
 }
 
+/** Returns the labels that all of an incident's listed alerts have. */
+export function sharedLabels({ alerts }: Incident): Labels {
+  const first = Object.entries(alerts[0]?.labels ?? {});
+  return Object.fromEntries(first.filter(([name, value]) => alerts.every(({ labels }) => labels[name] === value)));
+}
+
 /**
  * Creates a one-hour silence for one resource if given, or else for the labels that all the incident's alerts share.
  */
-async function createSilence({ alerts, id, firing }: Incident, createdBy: string, only?: string) {
+async function createSilence(incident: Incident, createdBy: string, only?: string) {
+  const { alerts, id, firing, names } = incident;
   if (!only && firing > alerts.length) {
-    throw new Error(`Incident ${id} has too many alerts to silence here. Acknowledge it, or use bellwether silence.`);
+    throw new Error(`Incident ${id} has too many alerts to silence here. Acknowledge it, or add one under Silences.`);
   }
-  const shared = Object.entries(only ? { resource_id: only } : (alerts[0]?.labels ?? {})).filter(
-    ([name, value]) => only || alerts.every(({ labels }) => labels[name] === value),
-  );
+  const labels: Labels = only ? { resource_id: only } : sharedLabels(incident);
+  const shared = Object.entries(labels);
   const matchers = shared.map(([name, value]) => ({ name, value, isRegex: false }));
-  const what =
-    Object.fromEntries(shared).resource_id ?? `all alerts matching ${shared.map((pair) => pair.join("=")).join(", ")}`;
+  const what = labels.resource_id
+    ? (names?.[labels.resource_id] ?? labels.resource_id)
+    : `all alerts matching ${shared.map((pair) => pair.join("=")).join(", ")}`;
   const [startsAt, endsAt] = [now(), now() + 3_600_000].map((at) => new Date(at).toISOString());
   const wanted = { matchers, startsAt, endsAt, createdBy, comment: `incident ${id}` };
   const { silenceID } = await (await write("POST", "/api/v2/silences", wanted)).json();
@@ -79,7 +86,15 @@ export function useIncidentActions() {
   };
 }
 
-export function IncidentActions({ incident, only }: { incident: Incident; only?: string }) {
+interface Props {
+  incident: Incident;
+  /** The resource to silence, instead of the whole incident. */
+  only?: string;
+  /** True if acknowledging is the page's main action. */
+  isPrimary?: boolean;
+}
+
+export function IncidentActions({ incident, only, isPrimary }: Props) {
   const actions = useIncidentActions();
   if (!actions || incident.state === "resolved") return null;
   const isAcknowledged = incident.acknowledged_by !== null;
@@ -87,6 +102,7 @@ export function IncidentActions({ incident, only }: { incident: Incident; only?:
     <span className="tools">
       <button
         type="button"
+        className={isPrimary && !isAcknowledged ? "primary" : undefined}
         onClick={() => (isAcknowledged ? actions.unacknowledge(incident.id) : actions.acknowledge([incident.id]))}
       >
         {isAcknowledged ? "Unacknowledge" : "Acknowledge"}

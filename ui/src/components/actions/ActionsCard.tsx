@@ -8,6 +8,7 @@ import { usePermissions } from "../../api/session";
 import { formatTimestamp } from "../../base/format";
 import { buildUrl } from "../../base/url";
 import { Card, QueryView, Select, Warning } from "../layout";
+import { useResourceNames } from "../ResourceName";
 import { RunButton } from "./RunButton";
 import { Runs } from "./Runs";
 
@@ -28,6 +29,7 @@ interface Props {
 
 function Content({ targets, filter }: Props) {
   const [[chosen, choose], { canWrite }] = [useState(""), usePermissions()];
+  const nameOf = useResourceNames(targets);
   const target = targets.includes(chosen) ? chosen : targets[0];
   const [list, runs] = [useActions(10, target).data, useRuns({ ...filter, limit: "10" })];
   const actions = (target && list?.items) || [];
@@ -41,14 +43,14 @@ function Content({ targets, filter }: Props) {
             <Select
               label="Target"
               value={target}
-              options={Object.fromEntries(targets.map((id) => [id, id]))}
+              options={Object.fromEntries(targets.map((id) => [id, nameOf(id)]))}
               onChange={choose}
             />
           )}
           {actions.map((action) => (
             <RunButton key={`${action.name} ${target}`} action={action} target={target} />
           ))}
-          {list && actions.length === 0 && <span className="muted">No action applies to {target}.</span>}
+          {list && actions.length === 0 && <span className="muted">No action applies to {nameOf(target)}.</span>}
         </div>
       )}
       <QueryView query={runs}>{({ items }) => <Runs runs={items} emptyText="No runs yet." />}</QueryView>

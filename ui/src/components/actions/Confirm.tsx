@@ -1,6 +1,7 @@
 import { type ReactNode, useState } from "react";
 import { write } from "../../api/client";
 import { displayName, usePermissions } from "../../api/session";
+import { TextField } from "../fields";
 import { Dialog } from "../layout";
 import { Form, showToast } from "../toasts";
 
@@ -32,15 +33,16 @@ function ConfirmDialog({ title, path, body, done, children, close }: Props & { c
       <Form action={title} submit={submit}>
         {children}
         {!caller?.id && (
-          <label>
-            Your name
-            <input name="by" required pattern=".*\S.*" maxLength={100} defaultValue={displayName.get()} />
-          </label>
+          <TextField
+            label="Your name"
+            name="by"
+            required
+            pattern=".*\S.*"
+            maxLength={100}
+            defaultValue={displayName.get()}
+          />
         )}
-        <label>
-          Comment (optional)
-          <input name="comment" maxLength={200} autoComplete="off" />
-        </label>
+        <TextField label="Comment (optional)" name="comment" maxLength={200} />
       </Form>
     </Dialog>
   );
@@ -52,7 +54,7 @@ export function Confirm(props: Props) {
   return (
     <>
       <button type="button" onClick={() => setOpen(true)}>
-        {props.label}…
+        {props.label}
       </button>
       {isOpen && <ConfirmDialog {...props} close={() => setOpen(false)} />}
     </>

@@ -2,6 +2,7 @@ import { ACTIONS } from "../../api/actions";
 import type { Action } from "../../api/schemas";
 import { encodeSegment } from "../../base/url";
 import { Hint, StatList } from "../layout";
+import { ResourceName } from "../ResourceName";
 import { Confirm } from "./Confirm";
 import { displayWord } from "./Runs";
 
@@ -24,7 +25,8 @@ export function RunButton({ action: { name, description, kind, mode }, target }:
       <StatList
         all={[
           ["Action", name, kind],
-          ["Target", target ?? "None"],
+          // Names need not be unique, so the id is shown too.
+          ["Target", target ? <ResourceName key="" id={target} /> : "None", target],
           ["Mode", displayWord(mode), MODE_EFFECTS[mode]],
         ]}
       />

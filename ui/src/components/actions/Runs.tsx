@@ -10,6 +10,7 @@ import { useQuery } from "../../api/useQuery";
 import { capitalize, formatTimestamp } from "../../base/format";
 import { ResourceLink } from "../health";
 import { Dialog, Hint, QueryView, StatList, Table } from "../layout";
+import { ResourceName } from "../ResourceName";
 import { Confirm } from "./Confirm";
 
 const ICONS: Record<string, Health> = {
@@ -45,7 +46,7 @@ function Request({ run }: { run: ActionRun }) {
       <StatList
         all={[
           ["Action", run.action],
-          ["Target", run.resource ?? "None"],
+          ["Target", run.resource ? <ResourceName key="" id={run.resource} /> : "None", run.resource],
           ["Requested by", run.requested_by, formatTimestamp(run.requested_at)],
         ]}
       />

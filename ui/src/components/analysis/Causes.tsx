@@ -3,7 +3,7 @@ import type { Causes as CausesData, RecordedChange, SimilarIncident, Suspect } f
 import { formatDuration, formatTimestamp } from "../../base/format";
 import { buildUrl, resourcePage } from "../../base/url";
 import { ResourceLink } from "../health";
-import { type Column, Hint, Table } from "../layout";
+import { Badge, type Column, Hint, Table } from "../layout";
 import { periodParams } from "../timeRange";
 import { withCode } from "../withCode";
 import { ShowMore } from "./parts";
@@ -12,7 +12,6 @@ import { ShowMore } from "./parts";
 const CHART_LEAD = 3_600_000;
 
 const CHANGE_COLUMNS: Column<RecordedChange>[] = [
-  { name: "Time", cell: ({ at }) => formatTimestamp(at) },
   { name: "Kind", cell: ({ kind }) => kind },
   { name: "Resource", cell: ({ resource_id }) => resource_id && <ResourceLink id={resource_id} /> },
   {
@@ -20,7 +19,7 @@ const CHANGE_COLUMNS: Column<RecordedChange>[] = [
     kind: "wide",
     cell: ({ summary, related }) => (
       <>
-        {summary} {related && <span className="chip">related</span>}
+        {summary} {related && <Badge>related</Badge>}
       </>
     ),
   },
@@ -51,27 +50,36 @@ function SuspectItem({
   suspect: Suspect;
   causes: CausesData;
 }) {
+  const nameOf = (resource: string) => causes.names?.[resource] ?? resource;
   const period = periodParams({ from: Date.parse(causes.from) - CHART_LEAD, to: Date.parse(causes.to) });
   return (
     <li>
       <p className="tools">
         <Link href={buildUrl(resourcePage(id), period)}>
-          <b>{id}</b>
+          <b>{nameOf(id)}</b>
         </Link>
         {summary}
       </p>
       <Hint>
         Since {formatTimestamp(since)}
-        {path.length > 2 && ` · ${path.join(" → ")}`}
+        {path.length > 2 && ` · ${path.map(nameOf).join(" → ")}`}
       </Hint>
     </li>
   );
 }
 
-/** Shows recorded changes, then the suspects, then similar incidents. */
-export function Causes({ causes }: { causes: CausesData }) {
+/** Shows recorded changes, then the suspects, then similar incidents. `began` is the start of an incident. */
+export function Causes({ causes, began }: { causes: CausesData; began?: string }) {
   const { changes, total_changes: total, suspects, similar, notes } = causes;
-  const period = `${formatTimestamp(causes.from)} and ${formatTimestamp(causes.to)}`;
+  const period = `${formatTimestamp(causes.from)} and ${formatTimestamp(began ?? causes.to)}`;
+  const time = ({ at }: RecordedChange) =>
+    began ? (
+      <time dateTime={at} title={formatTimestamp(at)}>
+        {formatDuration(Date.parse(began) - Date.parse(at))} before
+      </time>
+    ) : (
+      formatTimestamp(at)
+    );
   return (
     <>
       <h3>Recorded changes</h3>
@@ -80,13 +88,12 @@ export function Causes({ causes }: { causes: CausesData }) {
           <Table<(typeof rows)[number]>
             rows={rows}
             id={({ place }) => place}
-            columns={CHANGE_COLUMNS}
+            columns={[{ name: "Time", cell: time }, ...CHANGE_COLUMNS]}
             emptyText={`No rollout, and no change of configuration, maintenance or health, between ${period}.`}
           />
         )}
       </ShowMore>
-      <h3>Suspects</h3>
-      {suspects.length + notes.length === 0 && <Hint>No metric or dependency stands out.</Hint>}
+      {suspects.length > 0 && <h3>Suspects</h3>}
       {suspects.length > 0 && (
         <ol className="suspects">
           {suspects.map((suspect) => (
@@ -97,15 +104,10 @@ export function Causes({ causes }: { causes: CausesData }) {
       {[...new Set(notes)].map((text) => (
         <Hint key={text}>{withCode(text)}</Hint>
       ))}
-      {(causes.incident !== null || similar.length > 0) && (
+      {similar.length > 0 && (
         <>
           <h3>Similar past incidents</h3>
-          <Table
-            rows={similar}
-            id={({ id }) => id}
-            columns={SIMILAR_COLUMNS}
-            emptyText="No earlier incident resembles this one."
-          />
+          <Table rows={similar} id={({ id }) => id} columns={SIMILAR_COLUMNS} />
         </>
       )}
     </>

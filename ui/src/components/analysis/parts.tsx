@@ -6,6 +6,7 @@ import type { AnalysedSeries, AnalysisProgress } from "../../api/schemas";
 import { count, number } from "../../base/format";
 import { buildUrl, type QueryParams, resourcePage } from "../../base/url";
 import { Hint, Warning } from "../layout";
+import { ResourceName } from "../ResourceName";
 import { withCode } from "../withCode";
 import { labelsText, seriesTitle } from "./describe";
 
@@ -37,7 +38,9 @@ export const SeriesTitle = ({ series }: { series: AnalysedSeries }) => (
 /** A link to the resource of a series, whose charts then show the time range `time`; or the labels of a PromQL series. */
 export const SeriesOwner = ({ series, time }: { series: AnalysedSeries; time: QueryParams }) =>
   series.resource_id ? (
-    <Link href={buildUrl(resourcePage(series.resource_id), time)}>{series.resource_id}</Link>
+    <Link href={buildUrl(resourcePage(series.resource_id), time)}>
+      <ResourceName id={series.resource_id} />
+    </Link>
   ) : (
     <span title={labelsText(series)}>{labelsText(series) || "–"}</span>
   );

@@ -9,7 +9,8 @@ import { Stopped } from "../../components/actions/ActionsCard";
 import { Confirm } from "../../components/actions/Confirm";
 import { RunButton } from "../../components/actions/RunButton";
 import { displayWord, Runs } from "../../components/actions/Runs";
-import { Card, Heading, Hint, QueryView, Select, Table } from "../../components/layout";
+import { Card, Empty, Heading, Hint, QueryView, Select, Table } from "../../components/layout";
+import { useResourceNames } from "../../components/ResourceName";
 
 const MAX_RUNS = 100;
 const FINAL_STATES = ["succeeded", "failed", "unknown", "dry_run", "rejected", "expired", "cancelled"];
@@ -54,7 +55,12 @@ function Configured({ list: { items, stopped } }: { list: ActionList }) {
       <Table
         rows={items}
         id={({ name }) => name}
-        emptyText="No actions are configured. An administrator declares them in the configuration file."
+        empty={
+          <Empty title="No actions are configured">
+            An action repairs a problem, for example with a restart. An administrator declares it in the configuration
+            file.
+          </Empty>
+        }
         columns={[
           { name: "Name", cell: ({ name }) => name },
           { name: "Kind", cell: ({ kind }) => kind },
@@ -74,7 +80,8 @@ function Configured({ list: { items, stopped } }: { list: ActionList }) {
 function History({ actions }: { actions: Action[] }) {
   const [parameters, change] = useQueryParams();
   const { action = "", state = "", resource = "", incident = "" } = Object.fromEntries(parameters);
-  const scope = resource || (incident && `incident ${incident}`);
+  const nameOf = useResourceNames(resource ? [resource] : []);
+  const scope = nameOf(resource) || (incident && `incident ${incident}`);
   const tools = (
     <>
       {scope && <Link href="/actions">Show all</Link>}

@@ -1,30 +1,19 @@
 import { Link } from "wouter";
-import { INFRASTRUCTURE, write } from "../../api/client";
 import type { Shift } from "../../api/schemas";
 import { usePermissions } from "../../api/session";
-import type { Incident, Labels, MaintenanceWindow } from "../../api/types";
+import type { Incident, Labels } from "../../api/types";
 import { useQuery } from "../../api/useQuery";
 import { count, formatDuration, formatTimestamp } from "../../base/format";
 import { useShortcut } from "../../base/shortcuts";
 import { Age, HealthIcon } from "../../components/health";
 import { healthOf, IncidentActions, useIncidentActions } from "../../components/incidentActions";
-import { Card, type Column, Heading, Hint, QueryView, Table } from "../../components/layout";
-import { MaintenanceWindows } from "../../components/MaintenanceWindows";
+import { Card, type Column, Empty, Heading, Hint, QueryView, Table } from "../../components/layout";
 import { NotificationWarning } from "../../components/NotificationWarning";
-import { runAction } from "../../components/toasts";
 import { useFreezeOnHover } from "../../components/useFreezeOnHover";
-import { type Handling, OpenIncidentButton } from "./handling";
+import { OpenIncidentButton } from "./handling";
+import type { Silence } from "./SilenceDialog";
 
 const MAX_INCIDENTS = 100;
-
-interface Silence {
-  id: string;
-  matchers: { name: string; value: string; isRegex: boolean; isEqual?: boolean }[];
-  endsAt: string;
-  createdBy: string;
-  comment: string;
-  status: { state: string };
-}
 
 const TITLE_COLUMN: Column<Incident> = {
   name: "Incident",
@@ -42,13 +31,7 @@ const ACKNOWLEDGED_COLUMN: Column<Incident> = {
   cell: ({ acknowledged_by }) => acknowledged_by ?? "–",
 };
 
-function OpenIncidents({
-  all,
-  matchesSilence,
-}: {
-  all: (Incident & Handling)[];
-  matchesSilence: (labels: Labels) => boolean;
-}) {
+function OpenIncidents({ all, matchesSilence }: { all: Incident[]; matchesSilence: (labels: Labels) => boolean }) {
   const [actions, { shown, release, pointer }] = [useIncidentActions(), useFreezeOnHover(all)];
   const present = (id: number) => all.find((one) => one.id === id);
   const focused = () => present(Number(document.activeElement?.closest("tr")?.dataset.id));
@@ -68,7 +51,7 @@ function OpenIncidents({
       <Table
         rows={shown.map((held) => present(held.id) ?? held)}
         id={({ id }) => id}
-        emptyText="No open incidents."
+        empty={<Empty title="No open incidents">An incident opens when a resource is unhealthy or a rule fires.</Empty>}
         columns={[
           TITLE_COLUMN,
           { name: "Duration", kind: "number", cell: ({ started_at }) => <Age since={started_at} /> },
@@ -86,45 +69,11 @@ function OpenIncidents({
   );
 }
 
-function Silences({ all }: { all: Silence[] }) {
-  const { canWrite } = usePermissions();
-  const operator = ({ isEqual = true, isRegex }: Silence["matchers"][0]) =>
-    isRegex ? (isEqual ? "=~" : "!~") : isEqual ? "=" : "!=";
-  const expireButton = ({ id }: Silence) => (
-    <button
-      type="button"
-      onClick={() =>
-        runAction(() => write("DELETE", `/api/v2/silence/${id}`).then(() => ({ text: "Silence expired." })))
-      }
-    >
-      Expire
-    </button>
-  );
-  return (
-    <Table
-      rows={all}
-      id={({ id }) => id}
-      emptyText="No active or pending silences."
-      columns={[
-        {
-          name: "Matchers",
-          kind: "wide",
-          cell: ({ matchers }) => matchers.map((one) => one.name + operator(one) + one.value).join(", "),
-        },
-        { name: "Created by", cell: ({ createdBy, comment }) => `${createdBy}: ${comment}` },
-        { name: "Ends", cell: ({ endsAt }) => formatTimestamp(endsAt) },
-        ...(canWrite ? [{ name: "Actions", cell: expireButton }] : []),
-      ]}
-    />
-  );
-}
-
 export default function Alerts() {
   const { canWrite } = usePermissions();
-  const open = useQuery<(Incident & Handling)[]>(`/api/v1/incidents?open=true&limit=${MAX_INCIDENTS}`, 3);
+  const open = useQuery<Incident[]>(`/api/v1/incidents?open=true&limit=${MAX_INCIDENTS}`, 3);
   const past = useQuery<Incident[]>(`/api/v1/incidents?limit=${MAX_INCIDENTS}`, 30, { refetchOn: open.data?.length });
   const silences = useQuery<Silence[]>("/api/v2/silences", 15);
-  const windows = useQuery<MaintenanceWindow[]>(`${INFRASTRUCTURE}/maintenance`, 30);
   const shifts = useQuery<Shift[]>("/api/v1/on-call", 60).data ?? [];
   const plain = silences.data?.filter(
     ({ status, matchers }) => status.state === "active" && matchers.every((one) => !one.isRegex),
@@ -137,29 +86,17 @@ export default function Alerts() {
     formatDuration(Date.parse(ended_at ?? "") - Date.parse(started_at));
   return (
     <>
-      <Heading title="Alerts">
+      <Heading title="Incidents">
         {shifts.map(({ schedule, receiver, until_local, next }) => (
-          <span key={schedule} className="chip" title={`Until ${until_local}, then ${next || "no one"}`}>
+          <span key={schedule} className="badge" title={`Until ${until_local}, then ${next || "no one"}`}>
             On call for {schedule}: <b>{receiver || "no one"}</b>
           </span>
         ))}
-        <Link href="/alerts/on-call">On-call</Link>
-        <Link href="/alerts/statistics">Statistics</Link>
-        <Link href="/receivers">Receivers</Link>
-        {canWrite && <Link href="/alerts/configuration">Configuration</Link>}
         {canWrite && <OpenIncidentButton />}
       </Heading>
       <NotificationWarning />
       <Card title={open.data?.length ? count(open.data.length, "open incident") : "Open incidents"}>
         <QueryView query={open}>{(all) => <OpenIncidents all={all} matchesSilence={matchesSilence} />}</QueryView>
-      </Card>
-      <Card title="Silences">
-        <QueryView query={silences}>
-          {(all) => <Silences all={all.filter(({ status }) => status.state !== "expired")} />}
-        </QueryView>
-      </Card>
-      <Card title="Maintenance windows">
-        <QueryView query={windows}>{(all) => <MaintenanceWindows all={all} />}</QueryView>
       </Card>
       <Card title="Recently resolved">
         <QueryView query={past}>

@@ -1,34 +1,104 @@
-import { ROOT } from "../../api/client";
+// An incident, in the order of a responder's questions. The buttons come first, so that a phone shows them at once.
+
+import { lazy, Suspense, useState } from "react";
+import { send } from "../../api/client";
 import type { Causes as CausesData } from "../../api/schemas";
-import type { Incident as IncidentData, Labels } from "../../api/types";
+import type { Incident as IncidentData } from "../../api/types";
 import { useQuery } from "../../api/useQuery";
 import { now } from "../../base/clock";
-import { capitalize, formatDuration, formatTimestamp, number } from "../../base/format";
+import { download } from "../../base/download";
+import { capitalize, count, formatDuration, formatTimestamp, number } from "../../base/format";
 import { useShortcut } from "../../base/shortcuts";
 import { encodeSegment } from "../../base/url";
 import { ActionsCard } from "../../components/actions/ActionsCard";
 import { Causes } from "../../components/analysis/Causes";
+import { ShowMore } from "../../components/analysis/parts";
 import { ExternalLinks } from "../../components/ExternalLinks";
 import { Age, HealthIcon, ResourceLink } from "../../components/health";
-import { healthOf, IncidentActions, useIncidentActions } from "../../components/incidentActions";
-import { Card, Heading, QueryView, StatList, Table } from "../../components/layout";
-import { Assignment, CloseIncidentButton, type Handling, Notes } from "./handling";
+import { healthOf, IncidentActions, sharedLabels, useIncidentActions } from "../../components/incidentActions";
+import { Badge, Card, Heading, Hint, QueryView, StatList, Table } from "../../components/layout";
+import { Menu } from "../../components/Menu";
+import { runAction } from "../../components/toasts";
+import { AddNoteButton, Assignment, CloseIncidentButton, Notes } from "./handling";
+import { AlertLabels } from "./labels";
+import { equalityMatchers } from "./matchers";
+import { SilenceDialog } from "./SilenceDialog";
 
-function Chips({ labels }: { labels: Labels }) {
-  const { resource_id: id, alertname, ...others } = labels;
+// Acknowledging must not wait for the chart library and the PromQL parser.
+const IncidentChart = lazy(() => import("./IncidentChart"));
+
+interface Props {
+  incident: IncidentData;
+}
+
+function WhatIsBroken({ incident }: Props) {
+  const { started_at: start, ended_at: end, runbook, severity, acknowledged_by } = incident;
   return (
-    <span className="tools">
-      {id ? <ResourceLink id={id} /> : <b>{alertname}</b>}
-      {Object.entries(others).map(([key, value]) => (
-        <span key={key} className="chip">
-          {key}={value}
+    <Card title="What is broken?">
+      <p className="large-value">{incident.title}</p>
+      <p className="tools">
+        <Badge>{!end && acknowledged_by ? `Acknowledged by ${acknowledged_by}` : capitalize(incident.state)}</Badge>
+        {severity && <Badge title="Severity">{capitalize(severity)}</Badge>}
+        <span className="muted">
+          Started {formatTimestamp(start)} ·{" "}
+          {end ? `lasted ${formatDuration(Date.parse(end) - Date.parse(start))}` : <Age since={start} />}
+          {!end && " ago"}
         </span>
-      ))}
-    </span>
+      </p>
+      {incident.outside_cause && <p>{incident.outside_cause}</p>}
+      {/* The runbook comes from a label and can be any text, so only HTTP(S) URLs become links. */}
+      {runbook && (
+        <p>
+          Runbook:{" "}
+          {/^https?:\/\//i.test(runbook) ? (
+            <a href={runbook} className="text-link">
+              {runbook}
+            </a>
+          ) : (
+            runbook
+          )}
+        </p>
+      )}
+      <Suspense fallback={<p className="muted loading">Loading…</p>}>
+        <IncidentChart incident={incident} />
+      </Suspense>
+      <ExternalLinks links={incident.links} />
+    </Card>
   );
 }
 
-function WhatChanged({ incident: { id, started_at, ended_at } }: { incident: IncidentData }) {
+function WhoIsAffected({ incident: { impact, affected, alerts, firing, names } }: Props) {
+  return (
+    <Card title="Who is affected?">
+      {impact > 0 ? (
+        <div className="tools spaced">
+          <b>{count(impact, "dependent resource")}</b>
+          {affected.map((id) => (
+            <ResourceLink key={id} id={id} name={names?.[id]} />
+          ))}
+          {impact > affected.length && <span className="muted">and {number(impact - affected.length)} more</span>}
+        </div>
+      ) : (
+        <Hint>No dependent resource is known to be affected.</Hint>
+      )}
+      <ShowMore all={alerts} initial={5} total={Math.max(firing, alerts.length)}>
+        {(rows) => (
+          <Table
+            rows={rows}
+            id={({ fingerprint }) => fingerprint}
+            emptyText="No alerts."
+            columns={[
+              { name: "Alert", kind: "wide", cell: ({ labels }) => <AlertLabels labels={labels} /> },
+              { name: "Fired at", cell: ({ fired_at }) => formatTimestamp(fired_at) },
+            ]}
+          />
+        )}
+      </ShowMore>
+    </Card>
+  );
+}
+
+function WhatChanged({ incident: { id, started_at, ended_at } }: Props) {
   // The evidence grows with each sample in the first minutes.
   const seconds = now() - Date.parse(started_at) < 300_000 ? 15 : 60;
   const query = useQuery<CausesData>(
@@ -36,54 +106,49 @@ function WhatChanged({ incident: { id, started_at, ended_at } }: { incident: Inc
     ended_at ? Number.POSITIVE_INFINITY : seconds,
   );
   return (
-    <Card title="What changed?">
-      <QueryView query={query}>{(causes) => <Causes causes={causes} />}</QueryView>
+    <Card title="What changed before?">
+      <QueryView query={query}>{(causes) => <Causes causes={causes} began={started_at} />}</QueryView>
     </Card>
   );
 }
 
-function Details({ incident }: { incident: IncidentData & Handling }) {
-  const { id, started_at: start, ended_at: end, runbook, impact, affected } = incident;
+function WhoIsWorking({ incident }: Props) {
+  const tools = useIncidentActions() && (
+    <>
+      {!incident.ended_at && <Assignment incident={incident} />}
+      <AddNoteButton incident={incident} />
+    </>
+  );
+  return (
+    <Card title="Who is working on it?" tools={tools}>
+      <section aria-label="Responders">
+        <StatList
+          all={[
+            ["Notified", incident.notified.join(", ") || "No one", incident.not_notified],
+            ["Acknowledged by", incident.acknowledged_by ?? "No one"],
+            ["Assignee", incident.assignee ?? "No one"],
+          ]}
+        />
+      </section>
+      <Notes incident={incident} />
+    </Card>
+  );
+}
+
+function Details({ incident }: Props) {
+  const { id, ended_at: end } = incident;
   const actions = useIncidentActions();
   const alerting = incident.alerts.flatMap(({ labels }) => labels.resource_id ?? []);
-  const targets = [...alerting.filter((one) => one === incident.cause), ...alerting, ...affected];
+  const targets = [...alerting.filter((one) => one === incident.cause), ...alerting, ...incident.affected];
   useShortcut("a", () => end ?? incident.acknowledged_by ?? actions?.acknowledge([id]));
   useShortcut("m", () => end ?? actions?.silence(incident));
   return (
     <>
-      <p className="large-value">{incident.title}</p>
-      <ExternalLinks links={incident.links} />
-      <section className="card" aria-label="Summary">
-        <StatList
-          all={[
-            ["Status", capitalize(incident.state), incident.severity && `severity ${incident.severity}`],
-            [
-              "Duration",
-              end ? formatDuration(Date.parse(end) - Date.parse(start)) : <Age key="" since={start} />,
-              `started ${formatTimestamp(start)}`,
-            ],
-            ["Notified", incident.notified.join(", ") || "No one", incident.not_notified],
-            ["Acknowledged by", incident.acknowledged_by ?? "No one"],
-            ["Assignee", incident.assignee ?? "No one", actions && !end && <Assignment key="" incident={incident} />],
-          ]}
-        />
-        {incident.outside_cause && <p>{incident.outside_cause}</p>}
-        {/* The runbook comes from a label and can be any text, so only HTTP(S) URLs become links. */}
-        {runbook && <p>Runbook: {/^https?:\/\//i.test(runbook) ? <a href={runbook}>{runbook}</a> : runbook}</p>}
-      </section>
-      <Notes incident={incident} />
-      <ActionsCard targets={[...new Set(targets)]} filter={{ incident: String(id) }} />
+      <WhatIsBroken incident={incident} />
+      <WhoIsAffected incident={incident} />
       <WhatChanged incident={incident} />
-      {impact > 0 && (
-        <Card title={`Affected resources (${number(impact)})`}>
-          <p className="tools spaced">
-            {affected.map((other) => (
-              <ResourceLink key={other} id={other} />
-            ))}
-            {impact > affected.length && <span className="muted">and {number(impact - affected.length)} more</span>}
-          </p>
-        </Card>
-      )}
+      <WhoIsWorking incident={incident} />
+      <ActionsCard targets={[...new Set(targets)]} filter={{ incident: String(id) }} />
       <Card title="Timeline">
         <Table
           rows={incident.timeline.map((line, place) => ({ ...line, place }))}
@@ -95,32 +160,48 @@ function Details({ incident }: { incident: IncidentData & Handling }) {
           ]}
         />
       </Card>
-      <Card title="Alerts">
-        <Table
-          rows={incident.alerts}
-          id={({ fingerprint }) => fingerprint}
-          emptyText="No alerts."
-          columns={[
-            { name: "Fired at", cell: ({ fired_at }) => formatTimestamp(fired_at) },
-            { name: "Alert", kind: "wide", cell: ({ labels }) => <Chips labels={labels} /> },
-          ]}
+    </>
+  );
+}
+
+function Buttons({ incident }: Props) {
+  const [isSilencing, setSilencing] = useState(false);
+  const canSilence = useIncidentActions() !== undefined;
+  const downloadReport = async () => {
+    const response = await send(`/api/v1/incidents/${incident.id}/report`);
+    download(`incident-${incident.id}.md`, await response.text(), "text/markdown");
+    return { text: "Downloaded the report." };
+  };
+  const shared = sharedLabels(incident);
+  // The other labels of a resource's alert change with its health.
+  const labels = shared.resource_id && !incident.rule ? { resource_id: shared.resource_id } : shared;
+  return (
+    <>
+      <IncidentActions incident={incident} isPrimary />
+      <CloseIncidentButton incident={incident} />
+      <Menu
+        label="More actions for this incident"
+        items={[
+          canSilence && { name: "Custom silence", select: () => setSilencing(true) },
+          { name: "Download report", select: () => runAction(downloadReport) },
+        ]}
+      />
+      {isSilencing && (
+        <SilenceDialog
+          silence={{ matchers: equalityMatchers(labels), comment: `incident ${incident.id}` }}
+          close={() => setSilencing(false)}
         />
-      </Card>
+      )}
     </>
   );
 }
 
 export default function Incident({ id }: { id: string }) {
-  const path = `/api/v1/incidents/${encodeSegment(id)}`;
-  const query = useQuery<IncidentData & Handling>(path, 3);
+  const query = useQuery<IncidentData>(`/api/v1/incidents/${encodeSegment(id)}`, 3);
   return (
     <>
       <Heading title={`Incident ${id}`} mark={query.data && <HealthIcon health={healthOf(query.data)} />}>
-        {query.data && <IncidentActions incident={query.data} />}
-        {query.data && <CloseIncidentButton incident={query.data} />}
-        <a href={`${ROOT}${path}/report`} download={`incident-${id}.md`}>
-          Download report
-        </a>
+        {query.data && <Buttons incident={query.data} />}
       </Heading>
       <QueryView query={query}>{(incident) => <Details incident={incident} />}</QueryView>
     </>

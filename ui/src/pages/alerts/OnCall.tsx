@@ -1,14 +1,19 @@
-import { useState } from "react";
+import { type ReactNode, useState } from "react";
 import { write } from "../../api/client";
+import { objectPath, useObjects } from "../../api/objects";
 import { usePermissions } from "../../api/session";
 import { useQuery } from "../../api/useQuery";
+import { now } from "../../base/clock";
 import { count, formatDuration, formatTimestamp } from "../../base/format";
-import { encodeSegment } from "../../base/url";
-import { ConfigurationLink } from "../../components/ConfigurationLink";
-import { Card, type Column, Heading, Hint, QueryView, Table, Warning } from "../../components/layout";
+import { ShowMore } from "../../components/analysis/parts";
+import { Card, type Column, Empty, Heading, Hint, QueryView, StatList, Table, Warning } from "../../components/layout";
+import { Menu } from "../../components/Menu";
+import { Owner } from "../../components/objects/Owner";
+import { useObjectActions } from "../../components/objects/useObjectActions";
 import { Snippet } from "../../components/Snippet";
 import { runAction } from "../../components/toasts";
 import { OverrideDialog, type Period } from "./OverrideDialog";
+import { SCHEDULES, type Schedule, ScheduleForm } from "./ScheduleForm";
 
 type Shift = Period & { receiver: string | null; is_override: boolean };
 type Override = Period & { id: string; receiver: string; by: string };
@@ -20,7 +25,7 @@ interface Shifts {
   calendar_url: string | null;
 }
 
-const SCHEDULES = "/api/v1/schedules";
+const DAY = 86_400_000;
 const DAYS = 14;
 const PERIOD_COLUMNS: Column<Period>[] = [
   { name: "From", cell: ({ from }) => formatTimestamp(from) },
@@ -71,53 +76,87 @@ function Overrides({ path, canOverride }: { path: string; canOverride: boolean }
   );
 }
 
-function Schedule({ name, canOverride }: { name: string; canOverride: boolean }) {
-  const path = `${SCHEDULES}/${encodeSegment(name)}`;
+function Turns({ shifts: { items, rotation } }: { shifts: Shifts }) {
+  const [current] = items;
+  const next = items.find(({ receiver }) => receiver !== current?.receiver);
+  return (
+    <StatList
+      all={[
+        ["On call now", current?.receiver ?? "No one"],
+        ["Next", next ? (next.receiver ?? "No one") : "–", next && `from ${formatTimestamp(next.from)}`],
+        ["Rotation", rotation.join(" → ")],
+      ]}
+    />
+  );
+}
+
+function ScheduleCard({ schedule, actions }: { schedule: Schedule; actions: ReactNode }) {
+  const { canWrite } = usePermissions();
+  const path = objectPath(SCHEDULES, schedule.name);
   const query = useQuery<Shifts>(`${path}/shifts?days=${DAYS}`, 60);
   const [taking, setTaking] = useState<Period>();
 
   const take = (shift: Shift) => (
     <button type="button" onClick={() => setTaking(shift)}>
-      Take a shift…
+      Override
     </button>
   );
+  const takeOneDay = () => setTaking({ from: new Date(now()).toISOString(), to: new Date(now() + DAY).toISOString() });
   const onCall = ({ receiver, is_override }: Shift) =>
     receiver === null ? <b>No one</b> : `${receiver}${is_override ? " (override)" : ""}`;
+  const tools = (
+    <>
+      <Owner object={schedule} />
+      {canWrite && query.data && (
+        <button type="button" aria-label={`Add override to ${schedule.name}`} onClick={takeOneDay}>
+          Add override
+        </button>
+      )}
+      {actions}
+    </>
+  );
   return (
-    <Card title={name}>
+    <Card title={schedule.name} tools={tools}>
       <QueryView query={query}>
-        {({ items, uncovered, rotation, calendar_url }) => (
-          <div className="form">
-            <Uncovered periods={uncovered} />
-            <Table<Shift>
-              rows={items}
-              id={({ from }) => from}
-              emptyText={`No shifts in the next ${DAYS} days.`}
-              columns={[
-                ...PERIOD_COLUMNS,
-                { name: "On call", kind: "wide", cell: onCall },
-                ...(canOverride ? [{ name: "Actions", cell: take }] : []),
-              ]}
-            />
-            <Overrides path={`${path}/overrides`} canOverride={canOverride} />
-            {calendar_url && (
-              <>
-                <Snippet name="Calendar link" text={calendar_url} />
-                <Hint>
-                  Subscribe to it in your calendar; it needs no sign-in. Append <code>&receiver=NAME</code> for one
-                  person's shifts.
-                </Hint>
-              </>
+        {(shifts) => (
+          <>
+            <Turns shifts={shifts} />
+            <Uncovered periods={shifts.uncovered} />
+            <ShowMore all={shifts.items} initial={7}>
+              {(rows) => (
+                <Table<Shift>
+                  rows={rows}
+                  id={({ from }) => from}
+                  emptyText={`No shifts in the next ${DAYS} days.`}
+                  columns={[
+                    ...PERIOD_COLUMNS,
+                    { name: "On call", kind: "wide", cell: onCall },
+                    ...(canWrite ? [{ name: "Actions", cell: take }] : []),
+                  ]}
+                />
+              )}
+            </ShowMore>
+            <Overrides path={`${path}/overrides`} canOverride={canWrite} />
+            {shifts.calendar_url && (
+              <details className="folded">
+                <summary>Subscribe in your calendar</summary>
+                <div className="form">
+                  <Snippet name="Calendar link" text={shifts.calendar_url} />
+                  <Hint>
+                    The link needs no sign-in. Append <code>&receiver=NAME</code> for one person's shifts.
+                  </Hint>
+                </div>
+              </details>
             )}
             {taking && (
               <OverrideDialog
                 path={`${path}/overrides`}
-                rotation={rotation}
+                rotation={shifts.rotation}
                 shift={taking}
                 close={() => setTaking(undefined)}
               />
             )}
-          </div>
+          </>
         )}
       </QueryView>
     </Card>
@@ -125,22 +164,30 @@ function Schedule({ name, canOverride }: { name: string; canOverride: boolean })
 }
 
 export default function OnCall() {
-  const query = useQuery<{ schedule: string }[]>("/api/v1/on-call", 60);
-  const { canWrite } = usePermissions();
+  const query = useObjects<Schedule>(SCHEDULES);
+  const { addButton, addAsYaml, actions, dialog } = useObjectActions(SCHEDULES, ScheduleForm);
   return (
     <>
-      <Heading title="On-call" />
+      <Heading title="On-call">
+        {!!query.data?.length && addButton}
+        {addButton && <Menu label="More actions for schedules" items={[{ name: "Add as YAML", select: addAsYaml }]} />}
+      </Heading>
       <QueryView query={query}>
         {(all) =>
           all.length > 0 ? (
-            all.map(({ schedule }) => <Schedule key={schedule} name={schedule} canOverride={canWrite} />)
+            <ShowMore all={all} initial={10}>
+              {(shown) => shown.map((one) => <ScheduleCard key={one.name} schedule={one} actions={actions(one)} />)}
+            </ShowMore>
           ) : (
-            <Hint>
-              No schedule is defined. An operator can add one under <ConfigurationLink />.
-            </Hint>
+            <div className="card">
+              <Empty title="No schedules yet" action={addButton}>
+                In a schedule, receivers take turns, and only the one on call is notified.
+              </Empty>
+            </div>
           )
         }
       </QueryView>
+      {dialog}
     </>
   );
 }

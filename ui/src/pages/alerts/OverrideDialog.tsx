@@ -1,10 +1,12 @@
 import { write } from "../../api/client";
-import type { Receivers } from "../../api/schemas";
+import { useObjects } from "../../api/objects";
 import { usePermissions } from "../../api/session";
-import { useQuery } from "../../api/useQuery";
 import { now } from "../../base/clock";
+import { FieldRow, SelectField, TextField } from "../../components/fields";
 import { Dialog } from "../../components/layout";
 import { Form, showToast } from "../../components/toasts";
+import { RECEIVERS, receiverOptions } from "../receivers/model";
+import { localInput } from "./localInput";
 
 export interface Period {
   from: string;
@@ -19,12 +21,9 @@ interface Props {
   close: () => void;
 }
 
-/** Formats a time for an input of type `datetime-local`. */
-const localInput = (at: number) => new Date(at - new Date(at).getTimezoneOffset() * 60_000).toISOString().slice(0, 16);
-
 export function OverrideDialog({ path, rotation, shift, close }: Props) {
   const { caller } = usePermissions();
-  const receivers = useQuery<Receivers>("/api/v1/receivers", Infinity).data?.items.map(({ name }) => name) ?? [];
+  const receivers = useObjects(RECEIVERS, Infinity).data?.map(({ name }) => name) ?? [];
   const submit = async (field: (name: string) => string) => {
     const receiver = field("receiver");
     await write("POST", path, { from: new Date(field("from")), to: new Date(field("to")), receiver });
@@ -32,30 +31,33 @@ export function OverrideDialog({ path, rotation, shift, close }: Props) {
     close();
   };
   return (
-    <Dialog title="Take a shift" close={close}>
-      <Form action="Take shift" submit={submit}>
-        <label>
-          Receiver to notify
-          <select name="receiver" required defaultValue={rotation.find((name) => name === caller?.name) ?? ""}>
-            <option value="">Select one</option>
-            {[...new Set([...rotation, ...receivers])].map((name) => (
-              <option key={name}>{name}</option>
-            ))}
-          </select>
-        </label>
-        <label>
-          Start, in your local time
-          <input
+    <Dialog title="Add override" close={close}>
+      <Form action="Save" submit={submit}>
+        <SelectField
+          label="Receiver"
+          name="receiver"
+          hint="It is notified instead of the one whose turn it is."
+          required
+          options={receiverOptions([...rotation, ...receivers])}
+          defaultValue={rotation.find((name) => name === caller?.name) ?? ""}
+        />
+        <FieldRow>
+          <TextField
+            label="Start"
             name="from"
             type="datetime-local"
+            hint="In your local time."
             required
             defaultValue={localInput(Math.max(now(), Date.parse(shift.from)))}
           />
-        </label>
-        <label>
-          End, in your local time
-          <input name="to" type="datetime-local" required defaultValue={localInput(Date.parse(shift.to))} />
-        </label>
+          <TextField
+            label="End"
+            name="to"
+            type="datetime-local"
+            required
+            defaultValue={localInput(Date.parse(shift.to))}
+          />
+        </FieldRow>
       </Form>
     </Dialog>
   );

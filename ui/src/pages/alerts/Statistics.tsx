@@ -1,19 +1,9 @@
+import type { IncidentStatistics, TeamIncidentStatistics } from "../../api/schemas";
 import { useQuery } from "../../api/useQuery";
 import { now } from "../../base/clock";
 import { formatDuration, number } from "../../base/format";
 import { buildUrl, useQueryParams } from "../../base/url";
-import { Card, Heading, Hint, QueryView, Select, StatList, Table } from "../../components/layout";
-
-interface TeamStatistics {
-  team: string | null;
-  incidents: number;
-  acknowledged: number;
-  median_seconds_to_acknowledge: number | null;
-  median_seconds_to_resolve: number | null;
-  pages: number;
-  pages_at_night: number;
-  noisiest: { cause: string; incidents: number; pages: number }[];
-}
+import { Card, Empty, Heading, Hint, QueryView, Select, StatList, Table } from "../../components/layout";
 
 const MONTHS = 12;
 const monthName = new Intl.DateTimeFormat("en", { month: "long", year: "numeric", timeZone: "UTC" });
@@ -29,7 +19,7 @@ function recentMonths(): Record<string, string> {
   return Object.fromEntries(starts.map((start) => [start.toISOString().slice(0, 7), monthName.format(start)]));
 }
 
-function Team({ statistics }: { statistics: TeamStatistics }) {
+function Team({ statistics, names }: { statistics: TeamIncidentStatistics; names: IncidentStatistics["names"] }) {
   return (
     <Card title={statistics.team === null ? "Without a team" : `Team ${statistics.team}`}>
       <StatList
@@ -45,7 +35,7 @@ function Team({ statistics }: { statistics: TeamStatistics }) {
         id={({ cause }) => cause}
         emptyText="No alerts."
         columns={[
-          { name: "Noisiest alerts", kind: "wide", cell: ({ cause }) => cause },
+          { name: "Noisiest alerts", kind: "wide", cell: ({ cause }) => names?.[cause] ?? cause },
           { name: "Incidents", kind: "number", cell: ({ incidents }) => number(incidents) },
           { name: "Pages", kind: "number", cell: ({ pages }) => number(pages) },
         ]}
@@ -60,7 +50,7 @@ export default function Statistics() {
   const month = parameters.get("month") ?? Object.keys(months)[0] ?? "";
   const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
   const path = buildUrl("/api/v1/incidents/statistics", { month, time_zone: zone });
-  const query = useQuery<{ items: TeamStatistics[]; is_complete: boolean }>(path, 120);
+  const query = useQuery<IncidentStatistics>(path, 120);
   return (
     <>
       <Heading title="Incident statistics">
@@ -71,11 +61,15 @@ export default function Statistics() {
         <Hint>Some incidents of this month may no longer be stored, so the numbers may be too low.</Hint>
       )}
       <QueryView query={query}>
-        {({ items }) =>
+        {({ items, names }) =>
           items.length > 0 ? (
-            items.map((one) => <Team key={one.team ?? ""} statistics={one} />)
+            items.map((one) => <Team key={one.team ?? ""} statistics={one} names={names} />)
           ) : (
-            <Hint>No incidents are stored for this month.</Hint>
+            <div className="card">
+              <Empty title="No incidents are stored for this month">
+                This page shows how often each team was paged, and how quickly it responded.
+              </Empty>
+            </div>
           )
         }
       </QueryView>

@@ -1,24 +1,23 @@
 // The manual work on an incident: opening, assigning, taking notes and closing.
 
+import { Plus } from "lucide-react";
 import { useState } from "react";
 import { useLocation } from "wouter";
 import { write } from "../../api/client";
 import { displayName, usePermissions } from "../../api/session";
-import type { Incident, Labels } from "../../api/types";
+import type { Incident } from "../../api/types";
 import { formatTimestamp } from "../../base/format";
+import { Combobox } from "../../components/Combobox";
+import { CheckboxField, SelectField, TextAreaField, TextField } from "../../components/fields";
 import { useIncidentActions } from "../../components/incidentActions";
-import { Card, Dialog, Hint, Table } from "../../components/layout";
+import { Dialog, Table } from "../../components/layout";
+import { useLabelPairs } from "../../components/SelectorField";
 import { Form, showToast } from "../../components/toasts";
-
-export interface Handling {
-  assignee: string | null;
-  notes: { at: string; by: string; text: string; follow_up: boolean }[];
-  is_manual: boolean;
-  outside_cause?: string | null;
-}
+import { WhoIsNotified } from "../../components/WhoIsNotified";
+import { fixedLabels, isEquality, parseMatchers } from "./matchers";
 
 interface Props {
-  incident: Incident & Handling;
+  incident: Incident;
 }
 
 const INCIDENTS = "/api/v1/incidents";
@@ -26,53 +25,50 @@ const INCIDENTS = "/api/v1/incidents";
 /** Names the author for a node without authentication. Other nodes ignore it. */
 const post = (path: string, body: object) => write("POST", path, { ...body, by: displayName.get() || undefined });
 
-function parseLabels(text: string): Labels {
-  const pairs = text.split(",").filter((pair) => pair.trim());
-  return Object.fromEntries(
-    pairs.map((pair) => {
-      const [, name, value] = pair.trim().match(/^(\w+)\s*=\s*(.+)$/) ?? [];
-      if (!name || !value)
-        throw new Error(`“${pair.trim()}” is not a label. Enter labels such as team=shop, service=cart.`);
-      return [name, value];
-    }),
+function OpenIncidentDialog({ close }: { close: () => void }) {
+  const [, navigate] = useLocation();
+  const [severity, setSeverity] = useState("critical");
+  const [text, setText] = useState("");
+  const options = useLabelPairs();
+  const matchers = parseMatchers(text);
+  const labels = matchers?.every(isEquality) ? fixedLabels(matchers) : undefined;
+  const submit = async (field: (name: string) => string) => {
+    if (!labels) throw new Error(`“${text}” is not a list of labels. Enter labels such as team=shop, service=cart.`);
+    const { id } = await (await post(INCIDENTS, { title: field("title"), severity, labels })).json();
+    navigate(`/incidents/${id}`);
+  };
+  return (
+    <Dialog title="Open an incident" close={close}>
+      <Form action="Open and notify" submit={submit}>
+        <TextField label="Title" name="title" required maxLength={300} pattern=".*\S.*" />
+        <SelectField
+          label="Severity"
+          options={{ critical: "Critical", warning: "Warning" }}
+          value={severity}
+          onChange={({ target }) => setSeverity(target.value)}
+        />
+        <Combobox
+          label="Labels (optional)"
+          placeholder="team=shop, service=cart"
+          isList
+          options={options}
+          value={text}
+          onChange={setText}
+        />
+        {labels && <WhoIsNotified labels={{ alertname: "ManualIncident", ...labels, severity }} />}
+      </Form>
+    </Dialog>
   );
 }
 
 export function OpenIncidentButton() {
   const [isOpen, setOpen] = useState(false);
-  const [, navigate] = useLocation();
-  const submit = async (field: (name: string) => string) => {
-    const body = { title: field("title"), severity: field("severity"), labels: parseLabels(field("labels")) };
-    const { id } = await (await post(INCIDENTS, body)).json();
-    navigate(`/incidents/${id}`);
-  };
   return (
     <>
-      <button type="button" onClick={() => setOpen(true)}>
-        Open incident…
+      <button type="button" className="primary" onClick={() => setOpen(true)}>
+        <Plus /> Open incident
       </button>
-      {isOpen && (
-        <Dialog title="Open an incident" close={() => setOpen(false)}>
-          <Form action="Open and notify" submit={submit}>
-            <label>
-              Title
-              <input name="title" required maxLength={300} pattern=".*\S.*" autoComplete="off" />
-            </label>
-            <label>
-              Severity
-              <select name="severity">
-                <option value="critical">Critical</option>
-                <option value="warning">Warning</option>
-              </select>
-            </label>
-            <label>
-              Labels (optional)
-              <input name="labels" placeholder="team=shop, service=cart" autoComplete="off" autoCapitalize="none" />
-            </label>
-            <Hint>As for an alert, the severity and the labels decide who is notified.</Hint>
-          </Form>
-        </Dialog>
-      )}
+      {isOpen && <OpenIncidentDialog close={() => setOpen(false)} />}
     </>
   );
 }
@@ -89,15 +85,12 @@ export function CloseIncidentButton({ incident: { id, state, is_manual } }: Prop
   return (
     <>
       <button type="button" onClick={() => setOpen(true)}>
-        Close incident…
+        Close incident
       </button>
       {isOpen && (
         <Dialog title={`Close incident ${id}?`} close={() => setOpen(false)}>
           <Form action="Close incident" submit={submit}>
-            <label>
-              Comment (optional)
-              <input name="comment" maxLength={300} autoComplete="off" />
-            </label>
+            <TextField label="Comment (optional)" name="comment" maxLength={300} />
           </Form>
         </Dialog>
       )}
@@ -124,45 +117,41 @@ export function Assignment({ incident: { id, assignee } }: Props) {
   );
 }
 
-export function Notes({ incident: { id, notes } }: Props) {
+export function AddNoteButton({ incident: { id } }: Props) {
   const [isAdding, setAdding] = useState(false);
-  const { canWrite } = usePermissions();
   const submit = async (field: (name: string) => string) => {
     await post(`${INCIDENTS}/${id}/notes`, { text: field("text"), follow_up: field("follow_up") !== "" });
     setAdding(false);
   };
-  const add = (
-    <button type="button" onClick={() => setAdding(true)}>
-      Add note…
-    </button>
-  );
   return (
-    <Card title="Notes and follow-ups" tools={canWrite && add}>
-      <Table
-        rows={notes.map((note, place) => ({ ...note, place }))}
-        id={({ place }) => place}
-        emptyText="No notes yet."
-        columns={[
-          { name: "Time", cell: ({ at }) => formatTimestamp(at) },
-          { name: "By", cell: ({ by }) => by || "–" },
-          { name: "Kind", cell: ({ follow_up }) => (follow_up ? <b>Follow-up</b> : "Note") },
-          { name: "Text", kind: "wide", cell: ({ text }) => <span className="multiline">{text}</span> },
-        ]}
-      />
+    <>
+      <button type="button" onClick={() => setAdding(true)}>
+        Add note
+      </button>
       {isAdding && (
         <Dialog title="Add a note" close={() => setAdding(false)}>
-          <Form action="Add note" submit={submit}>
-            <label>
-              Text
-              <textarea name="text" rows={5} required maxLength={4000} />
-            </label>
-            <label className="with-icon">
-              <input name="follow_up" type="checkbox" />
-              List it as a follow-up in the report
-            </label>
+          <Form action="Save" submit={submit}>
+            <TextAreaField label="Text" name="text" rows={5} required maxLength={4000} spellCheck />
+            <CheckboxField label="List it as a follow-up in the report" name="follow_up" />
           </Form>
         </Dialog>
       )}
-    </Card>
+    </>
+  );
+}
+
+export function Notes({ incident: { notes } }: Props) {
+  if (notes.length === 0) return null;
+  return (
+    <Table
+      rows={notes.map((note, place) => ({ ...note, place }))}
+      id={({ place }) => place}
+      columns={[
+        { name: "Time", cell: ({ at }) => formatTimestamp(at) },
+        { name: "By", cell: ({ by }) => by || "–" },
+        { name: "Kind", cell: ({ follow_up }) => (follow_up ? <b>Follow-up</b> : "Note") },
+        { name: "Text", kind: "wide", cell: ({ text }) => <span className="multiline">{text}</span> },
+      ]}
+    />
   );
 }

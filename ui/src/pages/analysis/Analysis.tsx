@@ -1,10 +1,9 @@
-import { Link } from "wouter";
 import { usePermissions } from "../../api/session";
-import { buildUrl, useQueryParams } from "../../base/url";
+import { AddCheckLink } from "../../components/AddCheckLink";
 import { AnomalyTable, useAnomalies } from "../../components/analysis/Anomalies";
 import { Progress } from "../../components/analysis/parts";
-import { Card, Heading, Hint, QueryView } from "../../components/layout";
-import { TimeRangePicker, timeParams, useTimeRange } from "../../components/timeRange";
+import { Empty, Heading, Hint, QueryView } from "../../components/layout";
+import { TimeRangePicker, useTimeRange } from "../../components/timeRange";
 import { Changes } from "./Changes";
 import { Doctor } from "./Doctor";
 import { Scorecard } from "./Scorecard";
@@ -19,13 +18,16 @@ function Anomalies() {
       {(found) => (
         <>
           <Progress progress={found.progress} />
-          <Card title="Anomalies">
+          <div className="card">
             <Hint>Values that are unusual for their series. They change no health and notify no one.</Hint>
-            <AnomalyTable
-              found={found}
-              emptyText={found.progress.series ? emptyText : "No series to analyse. Add a check that reports metrics."}
-            />
-          </Card>
+            {found.progress.series > 0 || found.total > 0 ? (
+              <AnomalyTable found={found} emptyText={emptyText} />
+            ) : (
+              <Empty title="No series to analyse" action={<AddCheckLink />}>
+                Add a check that reports metrics.
+              </Empty>
+            )}
+          </div>
         </>
       )}
     </QueryView>
@@ -35,13 +37,13 @@ function Anomalies() {
 /** `range` is the default time range of a tab that has one. */
 const TABS = [
   { path: "anomalies", name: "Anomalies", Content: Anomalies, range: ANOMALY_RANGE, allowsSelector: true },
-  { path: "changes", name: "What changed?", Content: Changes, range: "1h", allowsSelector: true },
+  { path: "changes", name: "Changes", Content: Changes, range: "1h", allowsSelector: true },
   { path: "doctor", name: "Doctor", Content: Doctor, allowsSelector: true },
   { path: "scorecard", name: "Scorecard", Content: Scorecard },
 ];
 
 export default function Analysis({ tab = "anomalies" }: { tab?: string }) {
-  const [[parameters], { caller }] = [useQueryParams(), usePermissions()];
+  const { caller } = usePermissions();
   const allowed = TABS.filter(({ allowsSelector }) => allowsSelector || !caller?.selector);
   const current = allowed.find(({ path }) => path === tab);
   const missing = TABS.some(({ path }) => path === tab)
@@ -49,18 +51,9 @@ export default function Analysis({ tab = "anomalies" }: { tab?: string }) {
     : "There is no such view. Select one above.";
   return (
     <>
-      <Heading title="Analysis">{current?.range && <TimeRangePicker initial={current.range} />}</Heading>
-      <nav aria-label="Analysis" className="tabs">
-        {allowed.map(({ path, name }) => (
-          <Link
-            key={path}
-            href={buildUrl(`/analysis/${path}`, timeParams(parameters))}
-            aria-current={path === tab ? "page" : undefined}
-          >
-            {name}
-          </Link>
-        ))}
-      </nav>
+      <Heading title={current?.name ?? "Analysis"}>
+        {current?.range && <TimeRangePicker initial={current.range} />}
+      </Heading>
       {!caller ? <p className="muted loading">Loading…</p> : current ? <current.Content /> : <Hint>{missing}</Hint>}
     </>
   );

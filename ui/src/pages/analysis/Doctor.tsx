@@ -20,7 +20,7 @@ function Finding({ check: { title, summary, examples, affected, fix } }: { check
             .filter((one) => one.detail === detail)
             .map(({ resource_id: id, subject }) =>
               id ? (
-                <ResourceLink key={`${id} ${subject}`} id={id} name={subject} />
+                <ResourceLink key={`${id} ${subject}`} id={id} name={subject === id ? undefined : subject} />
               ) : (
                 <span key={subject}>{subject}</span>
               ),

@@ -1,118 +1,132 @@
-import { type ReactNode, useId, useState } from "react";
-import { errorMessage, write } from "../../api/client";
-import { type Ownership, savedToast } from "../../api/objects";
-import type { Receiver, ReceiverField, ReceiverKind } from "../../api/schemas";
-import { Dialog, Hint } from "../../components/layout";
+// Adds or edits a receiver.
+//
+// Invariant: an integration that the user did not open is sent back as it was read, so the node keeps its credentials.
+
+import { useState } from "react";
+import { errorMessage } from "../../api/client";
+import { saveObject, settingsOf } from "../../api/objects";
+import type { ReceiverKind } from "../../api/schemas";
+import { usePermissions } from "../../api/session";
+import { useQuery } from "../../api/useQuery";
+import { FieldGroup, FieldRow, SelectField, TextField } from "../../components/fields";
+import { Dialog, QueryView } from "../../components/layout";
+import type { EditorProps } from "../../components/objects/ObjectForm";
 import { requestedScope, ScopeField } from "../../components/ScopeField";
-import { Form, showToast } from "../../components/toasts";
-import { fieldLabel, integration, kindName, receiverPath, withLabels } from "./model";
+import { Form, type ReadField, showToast } from "../../components/toasts";
+import { withCode } from "../../components/withCode";
+import { MatchersField } from "../alerts/MatchersField";
+import { formatMatcher, formatMatchers, requireMatchers } from "../alerts/matchers";
+import { IntegrationFields } from "./IntegrationFields";
+import {
+  type Integration,
+  integration,
+  integrationsOf,
+  kindName,
+  RECEIVERS,
+  type ReceiverSettings,
+  receiverMatchers,
+  withIntegration,
+  withLabels,
+} from "./model";
 
-/** Optional keys that most users of their kind need. */
-const USUAL_KEYS: Record<string, string[]> = {
-  email: ["auth_username", "auth_password"],
-  jira: ["http_config.basic_auth.username", "http_config.basic_auth.password", "resolve_transition"],
-  twilio: ["mode"],
-  ntfy: ["url"],
-  servicenow: ["http_config.basic_auth.username", "http_config.basic_auth.password"],
-};
+/** The keys that best tell where an integration sends to. */
+const ADDRESS_KEYS = ["to", "channel", "url", "api_url", "webhook_url"];
 
-function Labelled({ label, help, children }: { label: string; help: string; children: (props: object) => ReactNode }) {
-  const id = useId();
+function SavedIntegration({ saved: { kind, settings }, change }: { saved: Integration; change: () => void }) {
+  const address = ADDRESS_KEYS.map((key) => settings[key]).find((value) => typeof value === "string");
   return (
-    <div className="receiver-field">
-      <label htmlFor={id}>{label}</label>
-      {children({ id, "aria-describedby": `${id}-help`, autoCapitalize: "none", spellCheck: false })}
-      <small id={`${id}-help`} className="muted">
-        {help.replaceAll("`", "")}
-      </small>
+    <div className="tools">
+      <b>{kindName(kind)}</b>
+      <span className="muted grow">{address}</span>
+      <button type="button" aria-label={`Change ${kindName(kind)}`} onClick={change}>
+        Change
+      </button>
     </div>
   );
 }
 
-function Field({ kind, field: { key, description, input, placeholder } }: { kind: string; field: ReceiverField }) {
-  // A recovery is not worth a phone call at night.
-  const isPreselected = key === "send_resolved" && kind !== "twilio";
-  const control = (props: object) => {
-    if (input === "boolean")
-      return (
-        <select {...props} name={key} defaultValue={isPreselected ? "true" : ""}>
-          <option value="">Default{placeholder && (placeholder === "true" ? " (yes)" : " (no)")}</option>
-          <option value="true">Yes</option>
-          <option value="false">No</option>
-        </select>
-      );
-    if (input === "secret") return <input {...props} name={key} type="password" autoComplete="new-password" />;
-    if (input === "json" || placeholder.includes("{{"))
-      return <textarea {...props} name={key} rows={2} placeholder={placeholder || "JSON"} />;
-    return <input {...props} name={key} placeholder={placeholder} autoComplete="off" />;
-  };
-  return (
-    <Labelled label={fieldLabel(key)} help={description}>
-      {control}
-    </Labelled>
-  );
-}
+export function ReceiverDialog({ object, close }: EditorProps<ReceiverSettings>) {
+  const { canReadAll } = usePermissions();
+  const kinds = useQuery<ReceiverKind[]>("/api/v1/receiver-kinds", Infinity);
+  const savedLabels = formatMatchers(receiverMatchers(object?.matchers));
+  const [labels, setLabels] = useState(savedLabels);
+  /** The kind whose fields are shown. */
+  const [chosen, choose] = useState(object ? undefined : "webhook");
+  const [replaced, setReplaced] = useState<Integration>();
+  const kind = kinds.data?.find(({ name }) => name === chosen);
+  const previous = replaced?.kind === chosen ? replaced?.settings : undefined;
+  const saved = object ? integrationsOf(object) : [];
 
-interface Props {
-  kinds: ReceiverKind[];
-  /** The receiver to replace, as it was when the dialog opened. */
-  previous?: Receiver & Ownership;
-  close: () => void;
-}
-
-export function ReceiverDialog({ kinds, previous, close }: Props) {
-  const [chosen, choose] = useState(previous?.kinds[0] ?? "webhook");
-  const kind = kinds.find(({ name }) => name === chosen);
-  if (!kind) return null;
-  const mainKeys = [...kind.required.map(([first]) => first), ...(USUAL_KEYS[chosen] ?? [])];
-  const fields = (areMain: boolean) =>
-    kind.fields
-      .filter(({ key }) => mainKeys.includes(key) === areMain)
-      .map((field) => <Field key={`${chosen} ${field.key}`} kind={chosen} field={field} />);
-  const submit = async (value: (name: string) => string) => {
-    const name = previous?.name ?? (value("receiver").replace(/\s+/g, "-") || chosen);
-    // An empty list would send it all alerts, even once a route or schedule names it.
-    const matchers = value("matchers") ? [value("matchers")] : undefined;
-    const scope = requestedScope(value("scope"), previous?.scope);
-    const body = { [`${chosen}_configs`]: [integration(kind, value)], matchers, scope };
-    const path = `${receiverPath(name)}?if_version=${previous?.version ?? "none"}`;
-    const response = await write("PUT", path, body).catch((error) => {
+  const submit = async (field: ReadField) => {
+    if (chosen && !kind) throw new Error("The form is not loaded yet. Retry in a moment.");
+    const name = object?.name ?? (field("receiver").replace(/\s+/g, "-") || `${chosen}`);
+    const matchers = requireMatchers(labels).map(formatMatcher);
+    const body = {
+      ...(object && settingsOf(object)),
+      ...(kind && withIntegration(object, kind.name, integration(kind, field, previous), replaced)),
+      // An empty list would send it all alerts, even once a route or schedule names it.
+      ...(labels !== savedLabels && { matchers: matchers.length > 0 ? matchers : undefined }),
+      scope: requestedScope(field("scope"), object?.scope),
+    };
+    const toast = await saveObject(RECEIVERS, name, body, object).catch((error) => {
       throw new Error(withLabels(errorMessage(error)));
     });
-    showToast(savedToast(`receiver ${name}`, await response.json()));
+    showToast(toast);
     close();
   };
+  const change = (one: Integration) => {
+    setReplaced(one);
+    choose(one.kind);
+  };
   return (
-    <Dialog title={previous ? `Replace ${previous.name}` : "Add a receiver"} close={close}>
+    <Dialog title={object ? `Edit receiver ${object.name}` : "Add receiver"} close={close}>
       <Form action="Save" submit={submit}>
-        {previous && <Hint>Saved settings are never shown, so enter all of them again.</Hint>}
-        <Labelled label="Kind" help={kind.description}>
-          {(props) => (
-            <select {...props} value={chosen} onChange={(event) => choose(event.target.value)}>
-              {kinds.map(({ name }) => (
-                <option key={name} value={name}>
-                  {kindName(name)}
-                </option>
-              ))}
-            </select>
+        <FieldGroup title="Destination">
+          {!chosen &&
+            saved.map((one) => (
+              <SavedIntegration key={`${one.kind} ${one.index}`} saved={one} change={() => change(one)} />
+            ))}
+          {chosen ? (
+            <>
+              <FieldRow>
+                <SelectField
+                  label="Kind"
+                  hint={kind && withCode(kind.description)}
+                  value={chosen}
+                  autoFocus
+                  options={Object.fromEntries(kinds.data?.map(({ name }) => [name, kindName(name)]) ?? [])}
+                  onChange={({ target }) => choose(target.value)}
+                />
+                {!object && (
+                  <TextField
+                    label="Name"
+                    name="receiver"
+                    hint="Shown on incidents."
+                    placeholder={chosen}
+                    maxLength={200}
+                  />
+                )}
+              </FieldRow>
+              <QueryView query={kinds}>
+                {() => kind && <IntegrationFields key={chosen} kind={kind} saved={previous} />}
+              </QueryView>
+            </>
+          ) : (
+            <button type="button" onClick={() => choose("webhook")}>
+              Add destination
+            </button>
           )}
-        </Labelled>
-        {fields(true)}
-        {!previous && (
-          <Labelled label="Name" help="Shown on incidents.">
-            {(props) => <input {...props} name="receiver" placeholder={chosen} maxLength={200} autoComplete="off" />}
-          </Labelled>
-        )}
-        <Labelled label="Labels" help="Only notify of alerts that match, such as team=shop, severity=critical.">
-          {(props) => (
-            <input {...props} name="matchers" placeholder="All alerts" defaultValue={previous?.matchers.join(", ")} />
-          )}
-        </Labelled>
-        <ScopeField scope={previous?.scope} />
-        <details className="receiver-options">
-          <summary>More options</summary>
-          <div className="form">{fields(false)}</div>
-        </details>
+        </FieldGroup>
+        <FieldGroup title="Alerts">
+          <MatchersField
+            label="Labels"
+            hint="It gets only the alerts with all these labels, such as team=shop, severity=critical."
+            placeholder={canReadAll ? "All alerts" : "All alerts of your team"}
+            value={labels}
+            onChange={setLabels}
+          />
+          <ScopeField scope={object?.scope} />
+        </FieldGroup>
       </Form>
     </Dialog>
   );

@@ -1,13 +1,17 @@
 import { useState } from "react";
-import { send, write, writeCount } from "../../api/client";
-import { type Ownership, ownerName, withScope } from "../../api/objects";
-import type { Receiver, ReceiverKind, Receivers as ReceiverList, ReceiverTest } from "../../api/schemas";
+import { send, writeCount } from "../../api/client";
+import { type Ownership, objectPath } from "../../api/objects";
+import type { Receiver, Receivers as ReceiverList, ReceiverTest } from "../../api/schemas";
 import { usePermissions } from "../../api/session";
 import { useQuery } from "../../api/useQuery";
 import { Age } from "../../components/health";
-import { Dialog, Heading, QueryView, Table, Warning } from "../../components/layout";
-import { Form, runAction } from "../../components/toasts";
-import { kindName, RECEIVERS, receiverPath } from "./model";
+import { Empty, Heading, QueryView, Table, Warning } from "../../components/layout";
+import { Menu } from "../../components/Menu";
+import { Owner } from "../../components/objects/Owner";
+import { useObjectActions } from "../../components/objects/useObjectActions";
+import { runAction } from "../../components/toasts";
+import { MatcherBadges } from "../alerts/labels";
+import { kindName, RECEIVERS, receiverMatchers } from "./model";
 import { ReceiverDialog } from "./ReceiverDialog";
 
 /** Covers two attempts with the longest timeout that an integration can have. */
@@ -18,7 +22,7 @@ function TestButton({ name }: { name: string }) {
   const test = async () => {
     setBusy(true);
     try {
-      const response = await send(`${receiverPath(name)}/test`, {
+      const response = await send(`${objectPath(RECEIVERS, name)}/test`, {
         method: "POST",
         signal: AbortSignal.timeout(TEST_TIMEOUT),
       });
@@ -46,7 +50,7 @@ function TestButton({ name }: { name: string }) {
 function LastDelivery({ receiver: { last_error: error, last_success: at } }: { receiver: Receiver }) {
   if (error)
     return (
-      <span className="receiver-error">
+      <span className="danger">
         <b>Failed:</b> {error}
       </span>
     );
@@ -59,50 +63,29 @@ function LastDelivery({ receiver: { last_error: error, last_success: at } }: { r
   );
 }
 
-function alertsOf({ routed, version, matchers }: Receiver): string {
-  if (!routed) return "None: no route leads here";
-  return version ? matchers.join(", ") || "All, or as routed" : "Set in the configuration";
+function alertsOf({ routed, version, matchers }: Receiver) {
+  if (!routed) return <span className="caution">None: no route leads here</span>;
+  if (matchers.length > 0) return <MatcherBadges matchers={receiverMatchers(matchers)} />;
+  return version ? "All, or as routed" : "Set in the configuration";
 }
 
-function DeleteDialog({ receiver: { name, version }, close }: { receiver: Receiver; close: () => void }) {
-  return (
-    <Dialog title={`Delete ${name}?`} close={close}>
-      <Form action="Delete" submit={() => write("DELETE", `${receiverPath(name)}?if_version=${version}`).then(close)}>
-        <p>It will no longer be notified, and its settings cannot be restored.</p>
-      </Form>
-    </Dialog>
-  );
-}
+type Listed = Receiver & Ownership;
 
 export default function Receivers() {
-  const { canWrite, canEdit } = usePermissions();
-  const query = useQuery<Omit<ReceiverList, "items"> & { items: (Receiver & Ownership)[] }>(RECEIVERS, 10);
-  const kinds = useQuery<ReceiverKind[]>(canWrite ? "/api/v1/receiver-kinds" : null, Infinity).data;
-  const [editing, setEditing] = useState<{ previous?: Receiver & Ownership }>();
-  const [deleting, setDeleting] = useState<Receiver>();
-  const actions = (one: Receiver & Ownership) => (
-    <span className="tools receiver-actions">
+  const { canWrite } = usePermissions();
+  const query = useQuery<Omit<ReceiverList, "items"> & { items: Listed[] }>("/api/v1/receivers", 10);
+  const { addButton, addAsYaml, actions, dialog } = useObjectActions(RECEIVERS, ReceiverDialog);
+  const buttons = (one: Listed) => (
+    <span className="tools">
       {one.kinds.length > 0 && <TestButton name={one.name} />}
-      {canEdit(one) && one.version && (
-        <>
-          <button type="button" aria-label={`Replace ${one.name}`} onClick={() => setEditing({ previous: one })}>
-            Replace…
-          </button>
-          <button type="button" aria-label={`Delete ${one.name}`} onClick={() => setDeleting(one)}>
-            Delete…
-          </button>
-        </>
-      )}
+      {actions(one)}
     </span>
   );
   return (
     <>
       <Heading title="Receivers">
-        {kinds && (
-          <button type="button" className="primary" onClick={() => setEditing({})}>
-            Add receiver
-          </button>
-        )}
+        {!!query.data?.items.length && addButton}
+        <Menu label="More actions for receivers" items={[canWrite && { name: "Add as YAML", select: addAsYaml }]} />
       </Heading>
       {query.data?.warning && <Warning>No one will be notified of outages: {query.data.warning}.</Warning>}
       <section className="card" aria-label="Receivers">
@@ -111,23 +94,24 @@ export default function Receivers() {
             <Table
               rows={items}
               id={({ name }) => name}
-              emptyText={`A receiver gets a message when an incident starts and ends: by chat, email, push or webhook.${canWrite ? "" : " An operator can add one."}`}
+              empty={
+                <Empty title="No receivers yet" action={addButton}>
+                  A receiver gets a message when an incident starts and ends: by chat, email, push or webhook.
+                </Empty>
+              }
               columns={[
                 { name: "Name", cell: ({ name }) => <b>{name}</b> },
                 { name: "Kind", cell: (one) => one.kinds.map(kindName).join(", ") || "–" },
                 { name: "Alerts", cell: alertsOf },
-                { name: "Owner", cell: (one) => withScope(one.declared_in ?? ownerName(one), one) },
                 { name: "Last message", kind: "wide", cell: (one) => <LastDelivery receiver={one} /> },
-                ...(canWrite ? [{ name: "Actions", cell: actions }] : []),
+                { name: "Owner", cell: (one) => <Owner object={one} /> },
+                ...(canWrite ? [{ name: "Actions", cell: buttons }] : []),
               ]}
             />
           )}
         </QueryView>
       </section>
-      {editing && kinds && (
-        <ReceiverDialog kinds={kinds} previous={editing.previous} close={() => setEditing(undefined)} />
-      )}
-      {deleting && <DeleteDialog receiver={deleting} close={() => setDeleting(undefined)} />}
+      {dialog}
     </>
   );
 }

@@ -1,0 +1,204 @@
+// The chart of what is broken: a rule's values or a resource's metrics, around the time of the incident.
+
+import { useMemo } from "react";
+import { Link } from "wouter";
+import { get, INFRASTRUCTURE } from "../../api/client";
+import { MAX_SERIES, type QueryResult, type TimeRange } from "../../api/promql";
+import type { IncidentRule } from "../../api/schemas";
+import type { Incident, Labels, Resource } from "../../api/types";
+import { useQuery } from "../../api/useQuery";
+import { now } from "../../base/clock";
+import { formatDuration, parseDuration, unitOf } from "../../base/format";
+import { readableName } from "../../base/titles";
+import { buildUrl, encodeSegment } from "../../base/url";
+import { Chart } from "../../components/Chart";
+import { Axis, HealthTimeline, useTimeline } from "../../components/HealthTimeline";
+import { ResourceLink } from "../../components/health";
+import { Hint, QueryView } from "../../components/layout";
+import type { Line } from "../../components/lines";
+import { periodParams, useTimeRange } from "../../components/timeRange";
+import { CheckTarget } from "../resource/CheckTarget";
+import { fitPeriod } from "../resource/periods";
+import { hasCondition, thresholdFor } from "../resource/thresholds";
+import { ConditionChart } from "../rules/ConditionChart";
+import { onlySeries, splitComparison, withinScope } from "../rules/expression";
+import { type Condition, evaluateUpTo } from "../rules/history";
+
+/** The time that a chart shows before and after the incident, for comparison. */
+const LEAD = 3_600_000;
+const TRAIL = 900_000;
+const STEPS = 720;
+const REFRESH_SECONDS = 15;
+const MAX_CHARTS = 3;
+/** The metrics that describe a check whose failure names none. */
+const RESPONSE_TIMES = ["duration_ms", "rtt_avg_ms", "latency_ms"];
+/** An unchanged value is stored only every three minutes, so shorter intervals are not gaps. */
+const MIN_GAP_SECONDS = 200;
+
+function periodAround({ started_at, ended_at }: Incident, pendingFor = 0): TimeRange {
+  const to = ended_at ? Math.min(now(), Date.parse(ended_at) + TRAIL) : now();
+  return { from: Date.parse(started_at) - pendingFor - LEAD, to };
+}
+
+const stepOf = ({ from, to }: TimeRange): number => Math.ceil((to - from) / 1000 / STEPS);
+
+/** `until` is the end of the chart, which an open incident reaches. */
+function useFiring({ started_at, ended_at }: Incident, until = 0): TimeRange[] {
+  return useMemo(
+    () => [{ from: Date.parse(started_at), to: ended_at ? Date.parse(ended_at) : until }],
+    [started_at, ended_at, until],
+  );
+}
+
+async function loadCondition(incident: Incident, rule: IncidentRule, signal: AbortSignal): Promise<Condition> {
+  const period = periodAround(incident, rule.for_seconds * 1000);
+  const run = (query: string) => evaluateUpTo(query, period, stepOf(period), signal);
+  const alerts = incident.alerts.map(({ labels }) => labels);
+  // The rule replaces or drops the other labels of a series.
+  const keptNames = (labels: Labels) =>
+    Object.keys(labels).filter(
+      (name) => name !== "alertname" && !(name in rule.labels) && alerts.some((alert) => name in alert),
+    );
+
+  const ofIncident = async (query: string): Promise<QueryResult> => {
+    let result = await run(query);
+    if (result.series.length >= MAX_SERIES && alerts.length > 0) {
+      // The series of this incident may be among those that were cut off.
+      const names = new Set(result.series.flatMap(({ labels }) => keptNames(labels)));
+      result = await run(
+        onlySeries(
+          query,
+          [...names].filter((name) => /^[a-z_]\w*$/i.test(name)),
+          alerts,
+        ),
+      );
+    }
+    const own = result.series.filter(({ labels }) =>
+      alerts.some((alert) => keptNames(labels).every((name) => alert[name] === labels[name])),
+    );
+    return { ...result, series: own };
+  };
+
+  const expr = withinScope(rule.expr, rule.scope);
+  const { value = expr, threshold } = splitComparison(expr) ?? {};
+  return {
+    values: await ofIncident(value),
+    threshold: typeof threshold === "string" ? await ofIncident(threshold) : threshold,
+  };
+}
+
+function RuleChart({ incident, rule }: { incident: Incident; rule: IncidentRule }) {
+  const load = (signal: AbortSignal) => loadCondition(incident, rule, signal);
+  const query = useQuery(`incident ${incident.id} ${rule.expr}`, REFRESH_SECONDS, { load });
+  const firing = useFiring(incident, query.data?.values.period.to);
+  const period = periodParams(periodAround(incident, rule.for_seconds * 1000));
+  return (
+    <>
+      <QueryView query={query}>
+        {(condition) => (
+          <ConditionChart title={rule.name} condition={condition} firing={firing} severity={incident.severity} />
+        )}
+      </QueryView>
+      <pre>{rule.expr.trim()}</pre>
+      <div className="tools spaced">
+        {rule.for_seconds > 0 && <span className="muted">Fires after {formatDuration(rule.for_seconds * 1000)}</span>}
+        {rule.group && (
+          <Link href={buildUrl("/rules/edit", { group: rule.group, rule: rule.name, expr: rule.expr })}>
+            Rule {rule.name}
+          </Link>
+        )}
+        <Link href={buildUrl("/explore", { expr: rule.expr, ...period })}>Open in Explore</Link>
+      </div>
+    </>
+  );
+}
+
+/** Returns the metrics that the incident names, or else the response time. Each is the only line of its chart. */
+async function loadMetrics(incident: Incident, resource: Resource, signal: AbortSignal) {
+  const period = periodAround(incident);
+  // Raw samples show the very result that crossed the threshold.
+  const step = period.to - period.from > 3 * LEAD ? stepOf(period) : 0;
+  const path = buildUrl(`/api/v1/dashboard/metrics/${encodeSegment(resource.resource_id)}`, {
+    ...periodParams(period),
+    step: step > 0 ? `${step}` : null,
+  });
+  const { series } = await get<{ series: Record<string, Line["points"]> }>(path, signal);
+  // A violation reads "METRIC 97 above 90".
+  const violated = Object.keys(series).filter(
+    (name) => incident.title.includes(` ${name} `) && hasCondition(thresholdFor(resource.thresholds, name)),
+  );
+  const names =
+    violated.length > 0 ? violated.slice(0, MAX_CHARTS) : RESPONSE_TIMES.filter((name) => name in series).slice(0, 1);
+  const maxGap = Math.max(MIN_GAP_SECONDS, (3 * (parseDuration(resource.interval) ?? 0)) / 1000, 1.5 * step);
+  return { period, charts: names.map((name): [Line] => [{ name, points: series[name] ?? [], maxGap }]) };
+}
+
+function ResourceHistory({ incident, resource }: { incident: Incident; resource: Resource }) {
+  const key = `incident ${incident.id} ${resource.resource_id}`;
+  const time = { ...useTimeRange(), key, refreshSeconds: REFRESH_SECONDS, period: () => periodAround(incident) };
+  const health = useTimeline(resource.resource_id, time, incident.state);
+  const metrics = useQuery(key, REFRESH_SECONDS, { load: (signal) => loadMetrics(incident, resource, signal) });
+  const firing = useFiring(incident, metrics.data?.period.to);
+  const overlay = useMemo(() => ({ firing }), [firing]);
+  const starts = [
+    ...(health.data?.timeline.slice(0, 1).map(({ from }) => Date.parse(from)) ?? []),
+    ...(metrics.data?.charts.flatMap(([{ points }]) => (points[0] ? points[0][0] * 1000 : [])) ?? []),
+  ];
+
+  const chart = (lines: [Line], period: TimeRange) => {
+    const [{ name }] = lines;
+    const { warning, critical } = thresholdFor(resource.thresholds, name);
+    const title = readableName(name.split(":")[0] ?? name, Object.keys(resource.check)[0]);
+    return (
+      <div key={name}>
+        <h3>{title}</h3>
+        <Chart
+          title={title}
+          lines={lines}
+          period={fitPeriod(period, starts)}
+          unit={unitOf(name)}
+          limits={{ WARNING: warning, CRITICAL: critical }}
+          overlay={overlay}
+        />
+      </div>
+    );
+  };
+  return (
+    <>
+      <div className="tools spaced">
+        <ResourceLink id={resource.resource_id} name={resource.name} health={resource.health_status} />
+        <CheckTarget resource={resource} />
+      </div>
+      <QueryView query={metrics}>{({ charts, period }) => charts.map((lines) => chart(lines, period))}</QueryView>
+      <QueryView query={health}>
+        {({ timeline, period }) => (
+          <div>
+            <HealthTimeline timeline={timeline} period={fitPeriod(period, starts)} />
+            <Axis period={fitPeriod(period, starts)} />
+          </div>
+        )}
+      </QueryView>
+    </>
+  );
+}
+
+function ResourceChart({ incident, id }: { incident: Incident; id: string }) {
+  const query = useQuery<Resource>(
+    `${INFRASTRUCTURE}/resources/${encodeSegment(id)}?consistency=stale`,
+    REFRESH_SECONDS,
+  );
+  if (query.failure?.status === 404) return <Hint>There is no chart, because the resource was deleted or moved.</Hint>;
+  return (
+    <QueryView query={query}>{(resource) => <ResourceHistory incident={incident} resource={resource} />}</QueryView>
+  );
+}
+
+export default function IncidentChart({ incident }: { incident: Incident }) {
+  if (incident.rule) return <RuleChart incident={incident} rule={incident.rule} />;
+  const ids = incident.alerts.flatMap(({ labels }) => labels.resource_id ?? []);
+  const id = ids.find((one) => one === incident.cause) ?? ids[0];
+  if (id) return <ResourceChart incident={incident} id={id} />;
+  return incident.is_manual ? null : (
+    <Hint>There is no chart, because no resource or rule that you can see raised it.</Hint>
+  );
+}
