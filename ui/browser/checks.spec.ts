@@ -9,9 +9,10 @@ import { promisify } from "node:util";
 import { expect, type Page } from "@playwright/test";
 import { BINARY, test } from "./nodes";
 import { pageProblems } from "./problems";
+import { Person } from "./tasks/fixture";
 
 const RESOURCES = "/api/v1/infrastructure/resources";
-const click = (page: Page, name: string) => page.getByRole("button", { name, exact: true }).click();
+const click = (page: Page, name: string) => new Person(page).click(name);
 const field = (page: Page, name: string) => page.getByLabel(name, { exact: true });
 
 test("a pasted address is tested, saved, edited, cloned, paused and deleted", async ({ start, page }) => {
@@ -26,16 +27,17 @@ test("a pasted address is tested, saved, edited, cloned, paused and deleted", as
   await field(page, "URL or address").fill(` ${url.toUpperCase()} `);
   await click(page, "Test");
   await expect(page.locator(".test-result")).toContainText("Healthy");
-  await page.getByText("More http options").click();
-  await field(page, "Body contains").fill("Goodbye");
+  await page.getByText("More request options").click();
+  await field(page, "Response contains").fill("Goodbye");
   await click(page, "Test");
   await expect(page.locator(".test-result")).toContainText("Critical");
   expect(await pageProblems(page)).toEqual([]);
-  await field(page, "Body contains").fill("");
-  await field(page, "Follow redirects").fill("");
-  await field(page, "URL or address").fill(`${url}cart`);
-  await expect(field(page, "URL")).toHaveValue(`${url}cart`);
-  await expect(field(page, "Follow redirects")).toHaveValue("");
+  await field(page, "Response contains").fill("");
+  await field(page, "Redirects to follow").fill("");
+  await field(page, "URL or address").fill(`${url}cart#top`);
+  await expect(page.getByText(`Checks ${url}cart`)).toBeVisible();
+  await expect(field(page, "URL")).toHaveCount(0);
+  await expect(field(page, "Redirects to follow")).toHaveValue("");
   await field(page, "Name").fill("My shop");
   await click(page, "Save");
 
@@ -45,30 +47,34 @@ test("a pasted address is tested, saved, edited, cloned, paused and deleted", as
   await field(page, "Kind").selectOption("tcp");
   await expect(field(page, "Address")).toHaveValue(new URL(url).host);
   await field(page, "Kind").selectOption("http");
-  await field(page, "Interval").fill("often");
+  await field(page, "Interval").selectOption("Custom");
+  await field(page, "Custom interval").fill("often");
   await click(page, "Save");
-  await expect(field(page, "Interval")).toHaveAttribute("aria-invalid", "true");
+  await expect(field(page, "Custom interval")).toHaveAttribute("aria-invalid", "true");
   await node.request("PUT", path, { ...(await node.request("GET", path)), description: "theirs" });
-  await field(page, "Interval").fill("5m");
+  await field(page, "Custom interval").fill("5m");
   await click(page, "Save");
   await expect(page.getByText("someone else has changed")).toBeVisible();
   await page.reload();
-  await field(page, "Interval").fill("5m");
+  await field(page, "Interval").selectOption("5 minutes");
   await click(page, "Save");
 
+  await click(page, "More actions");
   await click(page, "Clone");
   await field(page, "Name").fill("My shop");
   await click(page, "Save");
   await expect(page.getByText("Name: endpoint:my-shop already exists")).toBeVisible();
   expect(await node.request("GET", path)).toMatchObject({ description: "theirs", interval: "5m", stale_after: "15m" });
   await field(page, "Name").fill("copy");
+  await field(page, "Depends on").fill("my sh");
+  await click(page, "My shop (endpoint:my-shop)");
   await click(page, "Save");
 
-  for (const name of ["Pause", "Resume", "Pause", "Copy as YAML"]) await click(page, name);
-  expect(await field(page, "YAML").inputValue()).toContain(url);
+  for (const name of ["Pause", "Resume", "Pause", "More actions", "Copy as YAML"]) await click(page, name);
+  expect(await field(page, "YAML").inputValue()).toMatch(/cart.*depends_on.*endpoint:my-shop/s);
   await expect(page.getByText("Paused", { exact: true }).first()).toBeVisible();
-  for (const name of ["Close", "Delete…", "Delete check"]) await click(page, name);
-  await expect(page.getByText("Deleted endpoint:copy.")).toBeVisible();
+  for (const name of ["Close", "More actions", "Delete", "Delete"]) await click(page, name);
+  await expect(page.getByText("Deleted copy.")).toBeVisible();
   expect(await node.request("GET", RESOURCES)).toHaveLength(1);
   expect(await node.request("GET", "/api/v1/infrastructure/maintenance")).toEqual([]);
   site.close();
@@ -83,10 +89,10 @@ test("every kind has a form, and a new heartbeat is critical when it is missed",
     await expect(field(page, "Name")).toBeVisible();
   }
   await field(page, "Kind").selectOption("push");
-  await field(page, "TTL").fill("1h");
+  await field(page, "Reports at least every").fill("1h");
   await field(page, "Name").fill("backup");
   await page.keyboard.press("Enter");
-  await expect(page.getByText("Added service:backup.")).toBeVisible();
+  await expect(page.getByText("Added backup.")).toBeVisible();
   const { check } = await node.request("GET", `${RESOURCES}/service:backup`);
   expect(check.push).toMatchObject({ ttl: "1h", on_missed: "critical" });
 });
@@ -106,5 +112,16 @@ test("a check that the command line adds with a secret logs in, also from the ed
   await page.goto(`${node.url}/ui/resources/endpoint:shop/edit`);
   await click(page, "Test");
   await expect(page.locator(".test-result")).toContainText("Healthy");
+
+  // Neither a test nor a rejected save leaves a typed password behind.
+  const secrets = await node.request("GET", "/api/v1/secrets");
+  await click(page, "Enter a new password");
+  await field(page, "Password").fill("wrong");
+  await click(page, "Test");
+  await expect(page.locator(".test-result")).toContainText("401");
+  await field(page, "Labels").fill("no value");
+  await click(page, "Save");
+  await expect(field(page, "Labels")).toHaveAttribute("aria-invalid", "true");
+  expect(await node.request("GET", "/api/v1/secrets")).toEqual(secrets);
   site.close();
 });

@@ -19,12 +19,12 @@ test("the first steps lead from an empty node to an acknowledged alert", async (
   });
   await once(server.listen(0, "127.0.0.1").unref(), "listening");
   const origin = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-  const [node] = await start(1, { cluster: { shards: 1 } });
+  const [node] = await start(1, { cluster: { shards: 1 }, defaults: { interval: "2s", timeout: "2s" } });
 
   const totals = { clicks: 0, fields: 0, inspectionMs: 0 };
   const click = (role: "button" | "link", name: string) => {
     totals.clicks++;
-    return page.getByRole(role, { name, exact: true }).click();
+    return page.getByRole(role, { name, exact: true }).first().click();
   };
   const fill = (label: string | RegExp, value: string) => {
     totals.fields++;
@@ -49,7 +49,6 @@ test("the first steps lead from an empty node to an acknowledged alert", async (
   await click("link", "Add a check");
   await fill("URL or address", origin);
   await fill("Name", "shop");
-  await fill("Interval", "2s");
   await click("button", "Test");
   await expect(page.locator(".test-result")).toContainText("Healthy");
   await inspect("2-check");
@@ -73,7 +72,7 @@ test("the first steps lead from an empty node to an acknowledged alert", async (
   await expect
     .poll(() => messages[1])
     .toMatchObject({ status: "firing", commonLabels: { resource_id: "endpoint:shop" } });
-  await click("button", "Acknowledge endpoint:shop");
+  await click("button", "Acknowledge shop");
   await fill(/^Your name/, "operator");
   await click("button", "Continue");
   await expect(page.getByText("Acknowledged by operator")).toBeVisible();

@@ -13,7 +13,7 @@ test("the list and a resource's page show what is checked and how it responded",
   await expect.poll(history).toHaveProperty("series.status_code");
 
   await page.goto(`${node.url}/ui/resources`);
-  const row = page.getByRole("row", { name: "endpoint:site" });
+  const row = page.getByRole("row", { name: url });
   await expect(row.getByRole("img", { name: "Health history" })).toBeVisible();
   await expect(row.locator(".latency")).toHaveText(/\d m?s$/);
   await row.getByRole("link").click();

@@ -73,8 +73,8 @@ test("the map shows links and follows a failure, and a device lists its ports", 
   expect(await pageProblems(page)).toEqual([]);
 
   await page.goto(node.url);
-  await expect(page.locator(".tiles a[title^='device:']")).toHaveCount(3);
-  await expect(page.locator(".tiles a[title^='port:']")).toHaveCount(0);
+  await expect(page.locator(".tiles a[href*='/device:']")).toHaveCount(3);
+  await expect(page.locator(".tiles a[href*='/port:']")).toHaveCount(0);
 });
 
 test("an unexpected port can be accepted, and redundant dependencies are listed", async ({ start, page }) => {
@@ -90,7 +90,7 @@ test("an unexpected port can be accepted, and redundant dependencies are listed"
 
   await page.goto(`${node.url}/ui/resources/host:exposure`);
   const summary = page.getByRole("region", { name: "Summary" });
-  await expect(page.locator(".relations")).toContainText("Depends on any ofservice:leftservice:right");
+  await expect(page.locator(".relations")).toContainText("Depends on any ofleftright");
   await expect(summary).toContainText(`unexpected open port ${port}`);
   await page.getByRole("button", { name: `Accept port ${port}` }).click();
   await expect(page.getByRole("button", { name: `Revoke port ${port}` })).toBeVisible();
@@ -98,6 +98,6 @@ test("an unexpected port can be accepted, and redundant dependencies are listed"
   expect(await pageProblems(page)).toEqual([]);
 
   await page.goto(`${node.url}/ui/resources?depends_on=service:left`);
-  await expect(page.getByRole("link", { name: "host:exposure" })).toBeVisible();
+  await expect(page.getByRole("link", { name: "exposure" })).toBeVisible();
   listener.close();
 });

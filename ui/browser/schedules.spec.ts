@@ -19,7 +19,7 @@ test("a job's page has a working ping URL and schedules weekly maintenance", asy
   await expect(page.getByText("Actions", { exact: true }), "no action is configured").toHaveCount(0);
   expect(await pageProblems(page)).toEqual([]);
 
-  await page.getByRole("button", { name: "Maintenance…" }).click();
+  await page.getByRole("button", { name: "Maintenance" }).click();
   await page.getByRole("combobox", { name: "When" }).selectOption("Every week");
   await page.getByLabel("Time zone").fill("Asia/Tokyo");
   expect(await pageProblems(page)).toEqual([]);
@@ -27,8 +27,8 @@ test("a job's page has a working ping URL and schedules weekly maintenance", asy
   await expect(page.getByText("Maintenance scheduled for")).toBeVisible();
   const starts = async () => Date.parse((await node.request("GET", "/api/v1/infrastructure/maintenance"))[0].starts_at);
   const first = await starts();
-  await page.goto(`${node.url}/ui/alerts`);
-  await expect(page.getByText("0 2 * * sun (Asia/Tokyo)")).toBeVisible();
+  await page.goto(`${node.url}/ui/maintenance`);
+  await expect(page.getByText("Every Sunday at 02:00 (Asia/Tokyo)")).toBeVisible();
   await page.getByRole("button", { name: /Skip next|End now/ }).click();
   await expect.poll(starts).toBe(first + 7 * 86_400_000);
 });

@@ -1,8 +1,9 @@
-// Requests of the check editor.
+// Requests about the declarations of resources.
 
 import { encodeSegment } from "../base/url";
-import { INFRASTRUCTURE, send } from "./client";
+import { errorMessage, INFRASTRUCTURE, send } from "./client";
 import type { CheckGuess, CheckTest, ExportedDeclaration } from "./schemas";
+import type { Resource } from "./types";
 
 export const resourcePath = (id: string): string => `${INFRASTRUCTURE}/resources/${encodeSegment(id)}`;
 
@@ -12,7 +13,10 @@ async function post<T>(action: string, body: object): Promise<T> {
   return (await send(`/api/v1/checks/${action}`, options)).json();
 }
 
-export const guessCheck = (target: string) => post<CheckGuess>("guess", { target });
+export const guessCheck = (target: string) =>
+  post<CheckGuess>("guess", { target }).catch((error) => {
+    throw new Error(errorMessage(error).replace(/^\/target:/, "This address"));
+  });
 export const testCheck = (declaration: object) => post<CheckTest>("test", declaration);
 export const validateCheck = (declaration: object) => post<ExportedDeclaration>("validate", declaration);
 
@@ -23,4 +27,14 @@ export async function getDeclaration(id: string): Promise<SavedDeclaration> {
   const exported: ExportedDeclaration = await response.json();
   // A compressing proxy marks the tag as weak, and `If-Match` accepts only strong ones.
   return { ...exported, etag: response.headers.get("etag")?.replace(/^W\//, "") ?? "" };
+}
+
+/** The header that makes a write fail if the declaration has changed since `resource` was read. */
+export const ifUnchanged = ({ generation, revision }: Resource) => ({ "if-match": `"g${generation}.r${revision}"` });
+
+/** Names the place that declares a resource which the API does not own. */
+export async function declaringPlace({ resource_id, managed_by, declared_in }: Resource): Promise<string> {
+  if (managed_by !== "config") return managed_by;
+  if (declared_in === "config apply") return "the applied configuration";
+  return (await getDeclaration(resource_id)).file ?? "a configuration file";
 }

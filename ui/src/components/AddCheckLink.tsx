@@ -1,11 +1,15 @@
+import { Plus } from "lucide-react";
 import { Link } from "wouter";
 import { usePermissions } from "../api/session";
+import { buildUrl } from "../base/url";
 
-export function AddCheckLink() {
+/** Opens the check form, optionally for one kind of check or source. */
+export function AddCheckLink({ kind, children = "Add check" }: { kind?: string; children?: string }) {
   if (!usePermissions().canWrite) return null;
   return (
-    <Link href="/add" className="primary-link">
-      Add a check
+    <Link href={buildUrl("/add", { kind })} className="button primary">
+      <Plus />
+      {children}
     </Link>
   );
 }

@@ -1,77 +1,86 @@
-// The buttons that edit, clone, pause, export and delete a declared resource.
+// The buttons that edit, pause, clone, export and delete a resource.
 
+import { Pause, Pencil, Play } from "lucide-react";
 import { useState } from "react";
-import { useLocation } from "wouter";
-import { getDeclaration, resourcePath } from "../api/checks";
-import { errorMessage, INFRASTRUCTURE, write } from "../api/client";
+import { Link, useLocation } from "wouter";
+import { getDeclaration, ifUnchanged, resourcePath } from "../api/checks";
+import { errorMessage, write } from "../api/client";
+import { isPaused, pauseBody, pausePath } from "../api/maintenance";
 import { usePermissions } from "../api/session";
 import type { Resource } from "../api/types";
 import { useQuery } from "../api/useQuery";
-import { buildUrl, encodeSegment, resourcePage } from "../base/url";
-import { Dialog } from "./layout";
-import { Form, runAction, showToast } from "./toasts";
+import { buildUrl, resourcePage } from "../base/url";
+import { ConfirmDialog } from "./ConfirmDialog";
+import { MaintenanceButton } from "./Maintenance";
+import { Menu } from "./Menu";
+import { runAction, showToast } from "./toasts";
 import { YamlDialog } from "./YamlDialog";
 
-/** A pause is a maintenance window that never ends. Names of windows have at most 200 characters. */
-const pausePath = (id: string) => `${INFRASTRUCTURE}/maintenance/${encodeSegment(`paused:${id.slice(-193)}`)}`;
-const pause = (id: string) =>
-  write("PUT", pausePath(id), { resource_ids: [id], ends_at: "9999-01-01T00:00:00Z", reason: "Paused" });
-const resume = (id: string) => write("DELETE", pausePath(id));
-
-function PauseButton({ resource: { resource_id: id, health_status: health } }: { resource: Resource }) {
-  const isPaused = useQuery(health === "MAINTENANCE" ? pausePath(id) : null, 30).data !== undefined;
+function PauseButton({ resource }: { resource: Resource }) {
+  const { resource_id: id, name, health_status: health } = resource;
+  // The reason names only one of several windows, which need not be the pause.
+  const pause = useQuery(health === "MAINTENANCE" && !isPaused(resource) ? pausePath(id) : null, 30);
+  const canResume = isPaused(resource) || pause.data !== undefined;
   const toggle = async () => {
-    await (isPaused ? resume : pause)(id);
-    return { text: isPaused ? `Resumed ${id}.` : `Paused ${id} until you resume it.` };
+    await (canResume ? write("DELETE", pausePath(id)) : write("PUT", pausePath(id), pauseBody(id)));
+    return { text: canResume ? `Resumed ${name}.` : `Paused ${name} until you resume it.` };
   };
   return (
     <button type="button" onClick={() => runAction(toggle)}>
-      {isPaused ? "Resume" : "Pause"}
+      {canResume ? <Play /> : <Pause />}
+      {canResume ? "Resume" : "Pause"}
     </button>
   );
 }
 
 function DeleteDialog({ resource, close }: { resource: Resource; close: () => void }) {
-  const [[{ resource_id: id, generation, revision }], [, navigate]] = [useState(resource), useLocation()];
+  const [, navigate] = useLocation();
   const remove = async () => {
-    await write("DELETE", resourcePath(id), undefined, { "if-match": `"g${generation}.r${revision}"` });
+    await write("DELETE", resourcePath(resource.resource_id), undefined, ifUnchanged(resource));
     navigate("/resources");
-    showToast({ text: `Deleted ${id}.` });
+    showToast({ text: `Deleted ${resource.name}.` });
   };
   return (
-    <Dialog title={`Delete ${id}?`} close={close}>
-      <Form action="Delete check" submit={remove}>
-        <p>It will no longer be monitored. This cannot be undone.</p>
-      </Form>
-    </Dialog>
+    <ConfirmDialog title={`Delete ${resource.name}?`} confirm={remove} close={close}>
+      It will no longer be monitored. This cannot be undone.
+    </ConfirmDialog>
   );
 }
 
 export function CheckActions({ resource }: { resource: Resource }) {
-  const [[yaml, setYaml], [isDeleting, setDeleting]] = [useState<string>(), useState(false)];
-  const [{ canWrite }, [, navigate]] = [usePermissions(), useLocation()];
+  const [yaml, setYaml] = useState<string>();
+  // A snapshot, so that the node rejects the deletion after a concurrent change.
+  const [deleting, setDeleting] = useState<Resource>();
+  const { canWrite } = usePermissions();
+  const [, navigate] = useLocation();
   const { resource_id: id, managed_by: owner } = resource;
-  if (owner !== "api" && owner !== "config") return null;
+  const isDeclared = owner === "api" || owner === "config";
   const canEdit = canWrite && owner === "api";
   const copy = () =>
     getDeclaration(id).then(
       (exported) => setYaml(exported.yaml),
       (error) => showToast({ text: errorMessage(error), isError: true }),
     );
-  const button = (label: string, onClick: () => void) => (
-    <button type="button" onClick={onClick}>
-      {label}
-    </button>
-  );
   return (
     <>
-      {canEdit && button("Edit", () => navigate(`${resourcePage(id)}/edit`))}
-      {canWrite && button("Clone", () => navigate(buildUrl("/add", { clone: id })))}
-      {button("Copy as YAML", copy)}
-      {canEdit && button("Delete…", () => setDeleting(true))}
-      {canWrite && <PauseButton resource={resource} />}
+      {canEdit && (
+        <Link className="button" href={`${resourcePage(id)}/edit`}>
+          <Pencil />
+          Edit
+        </Link>
+      )}
+      {canWrite && (isDeclared || isPaused(resource)) && <PauseButton resource={resource} />}
+      <MaintenanceButton ids={[id]} />
+      <Menu
+        label="More actions"
+        items={[
+          canWrite && isDeclared && { name: "Clone", select: () => navigate(buildUrl("/add", { clone: id })) },
+          isDeclared && { name: "Copy as YAML", select: copy },
+          canEdit && { name: "Delete", select: () => setDeleting(resource) },
+        ]}
+      />
       {yaml && <YamlDialog yaml={yaml} close={() => setYaml(undefined)} />}
-      {isDeleting && <DeleteDialog resource={resource} close={() => setDeleting(false)} />}
+      {deleting && <DeleteDialog resource={deleting} close={() => setDeleting(undefined)} />}
     </>
   );
 }

@@ -1,6 +1,9 @@
 // The fields of the maintenance dialog that say when a window starts and how it repeats.
 
+import { useState } from "react";
 import { now } from "../base/clock";
+import { Combobox } from "./Combobox";
+import { FieldRow, SelectField, TextField } from "./fields";
 
 const TIMINGS = {
   now: "Now",
@@ -10,7 +13,15 @@ const TIMINGS = {
   monthly: "Every month",
   cron: "On a cron schedule",
 };
-const WEEKDAYS = ["Sunday", "Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday"];
+const WEEKDAYS: Record<string, string> = {
+  sun: "Sunday",
+  mon: "Monday",
+  tue: "Tuesday",
+  wed: "Wednesday",
+  thu: "Thursday",
+  fri: "Friday",
+  sat: "Saturday",
+};
 
 export type Timing = keyof typeof TIMINGS;
 
@@ -28,73 +39,50 @@ export function timingKeys(timing: Timing, lasts: number, field: (name: string) 
   return { schedule, time_zone: field("zone"), duration: `${lasts}ms` };
 }
 
+/** Puts the schedules that `timingKeys` builds back into words, and returns others as they are. */
+export function describeSchedule(schedule: string): string {
+  const [, minute, hour, day, weekday = ""] = schedule.match(/^(\d+) (\d+) (\d+|\*) \* (\w{3}|\*)$/) ?? [];
+  if (!minute || !hour) return schedule;
+  const time = `at ${hour.padStart(2, "0")}:${minute.padStart(2, "0")}`;
+  if (weekday === "*") return day === "*" ? `Every day ${time}` : `Day ${day} of each month ${time}`;
+  return day === "*" && WEEKDAYS[weekday] ? `Every ${WEEKDAYS[weekday]} ${time}` : schedule;
+}
+
 export function MaintenanceTiming({ timing, change }: { timing: Timing; change: (timing: Timing) => void }) {
-  const repeats = timing !== "now" && timing !== "later";
+  const [zone, setZone] = useState(Intl.DateTimeFormat().resolvedOptions().timeZone);
   return (
     <>
-      <label>
-        When
-        <select value={timing} onChange={(event) => change(event.target.value as Timing)}>
-          {Object.entries(TIMINGS).map(([value, text]) => (
-            <option key={value} value={value}>
-              {text}
-            </option>
-          ))}
-        </select>
-      </label>
+      <FieldRow>
+        <TextField label="Duration" name="for" hint="Such as 30m, 2h or 1d." defaultValue="1h" required />
+        <SelectField
+          label="When"
+          options={TIMINGS}
+          value={timing}
+          onChange={({ target }) => change(target.value as Timing)}
+        />
+      </FieldRow>
       {timing === "later" && (
-        <label>
-          Start, in your local time
-          <input name="starts" type="datetime-local" required />
-        </label>
+        <TextField label="Start, in your local time" name="starts" type="datetime-local" required />
       )}
-      {timing === "weekly" && (
-        <label>
-          Weekday
-          <select name="weekday">
-            {WEEKDAYS.map((day) => (
-              <option key={day} value={day.slice(0, 3).toLowerCase()}>
-                {day}
-              </option>
-            ))}
-          </select>
-        </label>
-      )}
-      {timing === "monthly" && (
-        <label>
-          Day of the month
-          <input name="day" type="number" min={1} max={31} defaultValue={1} required />
-        </label>
-      )}
-      {timing === "cron" && (
-        <label>
-          Cron schedule
-          <input name="schedule" placeholder="0 2 * * mon-fri" required />
-        </label>
-      )}
-      {repeats && timing !== "cron" && (
-        <label>
-          Start time
-          <input name="time" type="time" defaultValue="02:00" required />
-        </label>
-      )}
-      {repeats && (
-        <>
-          <label>
-            Time zone
-            <input
-              name="zone"
-              list="maintenance-zones"
-              defaultValue={Intl.DateTimeFormat().resolvedOptions().timeZone}
-              required
-            />
-          </label>
-          <datalist id="maintenance-zones">
-            {Intl.supportedValuesOf("timeZone").map((zone) => (
-              <option key={zone} value={zone} />
-            ))}
-          </datalist>
-        </>
+      {timing !== "now" && timing !== "later" && (
+        <FieldRow>
+          {timing === "weekly" && <SelectField label="Weekday" name="weekday" options={WEEKDAYS} />}
+          {timing === "monthly" && (
+            <TextField label="Day of the month" name="day" type="number" min={1} max={31} defaultValue={1} required />
+          )}
+          {timing === "cron" && (
+            <TextField label="Cron schedule" name="schedule" placeholder="0 2 * * mon-fri" required />
+          )}
+          {timing !== "cron" && <TextField label="Start time" name="time" type="time" defaultValue="02:00" required />}
+          <Combobox
+            label="Time zone"
+            name="zone"
+            options={Intl.supportedValuesOf("timeZone")}
+            value={zone}
+            onChange={setZone}
+            required
+          />
+        </FieldRow>
       )}
     </>
   );

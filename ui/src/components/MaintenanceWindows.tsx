@@ -1,23 +1,36 @@
-import { INFRASTRUCTURE, write } from "../api/client";
+import { Link } from "wouter";
+import { write } from "../api/client";
+import { windowPath } from "../api/maintenance";
 import { usePermissions } from "../api/session";
 import type { MaintenanceWindow } from "../api/types";
 import { now } from "../base/clock";
 import { count, formatTimestamp } from "../base/format";
-import { encodeSegment } from "../base/url";
-import { Table } from "./layout";
+import { buildUrl } from "../base/url";
+import { ShowMore } from "./analysis/parts";
+import { Age, ResourceLink } from "./health";
+import { Badge, type Column, Table } from "./layout";
+import { describeSchedule } from "./MaintenanceTiming";
+import { useResourceNames } from "./ResourceName";
 import { runAction } from "./toasts";
 
-const pathOf = ({ name }: MaintenanceWindow) => `${INFRASTRUCTURE}/maintenance/${encodeSegment(name)}`;
+const INITIAL_ROWS = 50;
+const INITIAL_NAMES = 5;
 
 function save(window: MaintenanceWindow) {
   const { selector, resource_ids, starts_at, ends_at, reason, schedule, time_zone, duration, repeat_until } = window;
   const timing = schedule ? { schedule, time_zone, duration, repeat_until } : { ends_at };
-  return write("PUT", pathOf(window), { selector, resource_ids, starts_at, reason: reason || null, ...timing });
+  return write("PUT", windowPath(window.name), {
+    selector,
+    resource_ids,
+    starts_at,
+    reason: reason || null,
+    ...timing,
+  });
 }
 
 function end(window: MaintenanceWindow): void {
   runAction(async () => {
-    await write("DELETE", pathOf(window));
+    await write("DELETE", windowPath(window.name));
     return { text: `Maintenance ended for ${count(window.covers, "resource")}.`, undo: () => save(window) };
   });
 }
@@ -30,46 +43,103 @@ function skip(window: MaintenanceWindow): void {
   });
 }
 
-const repeats = ({ schedule, time_zone }: MaintenanceWindow) => (schedule ? `${schedule} (${time_zone})` : "No");
+const repeats = ({ schedule, time_zone }: MaintenanceWindow) =>
+  schedule ? `${describeSchedule(schedule)} (${time_zone})` : "No";
 const hasBegun = (window: MaintenanceWindow) => Date.parse(window.starts_at) <= now();
 
-export function MaintenanceWindows({ all }: { all: MaintenanceWindow[] }) {
-  const { canWrite } = usePermissions();
-  const button = (window: MaintenanceWindow) =>
-    window.schedule && Date.parse(window.ends_at) > now() ? (
-      <span className="tools">
+const hasEnded = (window: MaintenanceWindow) => Date.parse(window.ends_at) <= now();
+const stateOf = (window: MaintenanceWindow) => (hasEnded(window) ? "Ended" : hasBegun(window) ? "Active" : "Scheduled");
+
+function Covered({ window: { resource_ids, selector, covers, names } }: { window: MaintenanceWindow }) {
+  return (
+    <div className="tools spaced">
+      <ShowMore all={resource_ids} initial={INITIAL_NAMES}>
+        {(ids) => ids.map((id) => <ResourceLink key={id} id={id} name={names?.[id]} />)}
+      </ShowMore>
+      {selector !== null && (
+        <span>
+          <Link className="chip" href={buildUrl("/resources", { labels: selector })}>
+            {selector || "All resources"}
+          </Link>{" "}
+          <span className="muted">{count(covers, "resource")} in total</span>
+        </span>
+      )}
+    </div>
+  );
+}
+
+function WindowActions({ window }: { window: MaintenanceWindow }) {
+  const isRecurring = !!window.schedule && !hasEnded(window);
+  return (
+    <span className="tools row-actions">
+      {isRecurring && (
         <button type="button" onClick={() => skip(window)}>
           {hasBegun(window) ? "End now" : "Skip next"}
         </button>
-        <button type="button" onClick={() => end(window)}>
-          Delete
-        </button>
-      </span>
-    ) : (
+      )}
       <button type="button" onClick={() => end(window)}>
-        {!hasBegun(window) ? "Cancel" : Date.parse(window.ends_at) > now() ? "End now" : "Remove"}
+        {!isRecurring && stateOf(window) === "Active" ? "End now" : "Delete"}
       </button>
-    );
+    </span>
+  );
+}
+
+function WindowTable({ all, columns }: { all: MaintenanceWindow[]; columns: Column<MaintenanceWindow>[] }) {
+  return (
+    <ShowMore all={all} initial={INITIAL_ROWS}>
+      {(rows) => <Table rows={rows} id={({ name }) => name} columns={columns} />}
+    </ShowMore>
+  );
+}
+
+/** Lists active windows first, then scheduled and ended ones. */
+export function MaintenanceWindows({ all }: { all: MaintenanceWindow[] }) {
+  const { canWrite } = usePermissions();
+  const columns: Column<MaintenanceWindow>[] = [
+    { name: "Resources", kind: "wide", cell: (window) => <Covered window={window} /> },
+    { name: "Reason", cell: ({ name, reason }) => reason || name },
+    { name: "State", cell: (window) => <Badge>{stateOf(window)}</Badge> },
+    { name: "Starts", cell: ({ starts_at }) => formatTimestamp(starts_at) },
+    { name: "Ends", cell: ({ ends_at }) => (ends_at.startsWith("9999") ? "Never" : formatTimestamp(ends_at)) },
+  ];
+  if (all.some(({ schedule }) => schedule)) columns.push({ name: "Repeats", cell: repeats });
+  if (canWrite) columns.push({ name: "Actions", cell: (window) => <WindowActions window={window} /> });
+  const sorted = all.toSorted(
+    (a, b) => Number(hasEnded(a)) - Number(hasEnded(b)) || a.starts_at.localeCompare(b.starts_at),
+  );
   return (
     <>
-      <Table
-        rows={all}
-        id={({ name }) => name}
-        emptyText="No maintenance windows."
-        columns={[
-          { name: "Reason", kind: "wide", cell: ({ name, reason }) => reason || name },
-          { name: "Scope", cell: ({ covers }) => count(covers, "resource") },
-          { name: "Starts", cell: ({ starts_at }) => formatTimestamp(starts_at) },
-          { name: "Ends", cell: ({ ends_at }) => (ends_at.startsWith("9999") ? "Never" : formatTimestamp(ends_at)) },
-          ...(all.some(({ schedule }) => schedule) ? [{ name: "Repeats", cell: repeats }] : []),
-          ...(canWrite ? [{ name: "Actions", cell: button }] : []),
-        ]}
-      />
+      <WindowTable all={sorted} columns={columns} />
       {all.some(hasBegun) && (
-        <p className="muted">
+        <p className="form-hint">
           Maintenance is not retroactive: a window is excluded from uptime only from the time it was saved.
         </p>
       )}
     </>
   );
+}
+
+function ResumeButton({ pause }: { pause: MaintenanceWindow }) {
+  const nameOf = useResourceNames(pause.resource_ids);
+  const name = pause.resource_ids.map(nameOf).join(", ");
+  const resume = async () => {
+    await write("DELETE", windowPath(pause.name));
+    return { text: `Resumed ${name}.`, undo: () => save(pause) };
+  };
+  return (
+    <button type="button" aria-label={`Resume ${name}`} onClick={() => runAction(resume)}>
+      Resume
+    </button>
+  );
+}
+
+export function Pauses({ all }: { all: MaintenanceWindow[] }) {
+  const { canWrite } = usePermissions();
+  const columns: Column<MaintenanceWindow>[] = [
+    { name: "Resource", kind: "wide", cell: (pause) => <Covered window={pause} /> },
+    { name: "State", cell: () => <Badge>Paused</Badge> },
+    { name: "Duration", cell: ({ starts_at }) => <Age since={starts_at} /> },
+  ];
+  if (canWrite) columns.push({ name: "Actions", cell: (pause) => <ResumeButton pause={pause} /> });
+  return <WindowTable all={all} columns={columns} />;
 }

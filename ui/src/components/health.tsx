@@ -16,11 +16,11 @@ export function HealthIcon({ health }: { health: Health }) {
 }
 
 /** A health icon with its label. */
-export function HealthLabel({ health }: { health: Health }) {
+export function HealthLabel({ health, text }: { health: Health; text?: string }) {
   return (
     <span className="state">
       <span className={`health-icon ${health}`} />
-      {capitalize(health)}
+      {text ?? capitalize(health)}
     </span>
   );
 }

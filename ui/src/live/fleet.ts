@@ -8,7 +8,7 @@ import type { Labels, ListedResource } from "../api/types";
 import { Store, useStore } from "../base/store";
 
 const FIELDS =
-  "resource_type,name,namespace,cluster_id,region,labels,health_status,health_since,reason,depends_on,depends_on_any";
+  "resource_type,name,namespace,cluster_id,region,labels,health_status,health_since,reason,depends_on,depends_on_any,target";
 /** The node sends an event at least every 15 s. */
 const IDLE_TIMEOUT = 35_000;
 /** The first page is small so that it renders quickly. */
@@ -17,7 +17,9 @@ const [FIRST_PAGE_SIZE, PAGE_SIZE] = [500, 5000];
 const CATCHING_UP = "Catching up on recent changes.";
 
 export interface Row extends ListedResource {
-  /** Lower-cased id and name, for searching. */
+  /** The URL or address that is checked. */
+  target?: string;
+  /** Lower-cased id, name and target, for searching. */
   text: string;
 }
 
@@ -52,12 +54,13 @@ function publishSoon(): void {
 }
 
 /** Builds a row. Identical label sets are interned, because many resources share them. */
-function toRow(listed: ListedResource, known?: Map<string, Labels>): Row {
+function toRow(listed: Omit<Row, "text">, known?: Map<string, Labels>): Row {
   const key = JSON.stringify(listed.labels);
   const labels = known?.get(key) ?? listed.labels;
   known?.set(key, labels);
-  const { resource_id: id, name } = listed;
-  const text = (id.includes(name) ? id : `${id} ${name}`).toLowerCase();
+  const { resource_id: id, name, target } = listed;
+  const names = id.includes(name) ? id : `${id} ${name}`;
+  const text = (target ? `${names} ${target}` : names).toLowerCase();
   // The pages draw and search both kinds of dependency alike.
   const depends_on = listed.depends_on_any
     ? [...new Set([...listed.depends_on, ...listed.depends_on_any])]
@@ -132,8 +135,9 @@ function updateWatch(): void {
   }
 }
 
-export function useFleet(): Fleet {
+export function useFleet(isEnabled = true): Fleet {
   useEffect(() => {
+    if (!isEnabled) return;
     subscribers += 1;
     document.addEventListener("visibilitychange", updateWatch);
     updateWatch();
@@ -142,6 +146,6 @@ export function useFleet(): Fleet {
       // Keep the watch open briefly, as the next page may need it too.
       setTimeout(updateWatch, 5000);
     };
-  }, []);
+  }, [isEnabled]);
   return useStore(fleet);
 }

@@ -1,32 +1,24 @@
-import { useEffect, useId, useRef, useState } from "react";
+import { useState } from "react";
 import { Link, useLocation } from "wouter";
 import { resourcePath, type SavedDeclaration, testCheck, validateCheck } from "../../api/checks";
 import { ApiError, errorMessage, write } from "../../api/client";
-import type { CheckForm, CheckForms, CheckTest } from "../../api/schemas";
+import { useObjects } from "../../api/objects";
+import type { CheckForms, CheckTest } from "../../api/schemas";
+import { usePermissions } from "../../api/session";
 import { resourcePage } from "../../base/url";
 import { Warning } from "../../components/layout";
+import { SelectorField } from "../../components/SelectorField";
 import { showToast } from "../../components/toasts";
 import { withCode } from "../../components/withCode";
 import { YamlDialog } from "../../components/YamlDialog";
-import { type Draft, type Keys, labelOf, toBody } from "./draft";
-import { FoldedFields, FormContext } from "./Field";
+import { cacheName } from "../../live/names";
+import { FormContext } from "./context";
+import { type Draft, type Keys, toBody } from "./draft";
+import { Alerting, ExpectedResult, OtherSettings, Request } from "./Steps";
+import { findTypedSecret, originsOf, SECRETS, withStoredSecret } from "./secrets";
 import { TestResult } from "./TestResult";
 import { useDraft } from "./useDraft";
-
-/** The usual words for kinds whose name is a protocol or a mechanism. */
-const ALIASES: Record<string, string> = {
-  http: "web site or API",
-  tcp: "port",
-  icmp: "ping",
-  tls: "certificate",
-  push: "heartbeat, cron job",
-  path: "traceroute",
-  exec: "plugin",
-};
-/** A kind with at most this many keys shows all of them. */
-const SHORT_FORM = 6;
-/** The keys of a resource that have no effect on a push check. */
-const PROBE_KEYS = ["interval", "timeout", "probe_region", "probe_agent", "confirm"];
+import { labelAt } from "./wording";
 
 interface Props {
   forms: CheckForms;
@@ -72,163 +64,106 @@ function Failure({ error }: { error: unknown }) {
     );
   }
   const fields = Object.entries(error instanceof ApiError ? error.fields : {}).map(
-    ([pointer, detail]) => `${labelOf(pointer.replace(/^\/(check\/\w+\/)?/, "").replaceAll("/", " "))}: ${detail}`,
+    ([pointer, detail]) => `${labelAt(pointer)}: ${detail}`,
   );
   return <Warning>{withCode(fields.join(". ") || errorMessage(error))}</Warning>;
 }
 
-function KindPicker({
-  kinds,
-  form,
-  onChange,
-}: {
-  kinds: CheckForm[];
-  form?: CheckForm;
-  onChange: (form: CheckForm) => void;
-}) {
-  const id = useId();
-  // An agent's own check is created when it enrols.
-  const offered = kinds.filter((one) => one.name !== "agent" || one === form);
-  const options = (isSource: boolean) =>
-    offered
-      .filter((one) => one.is_source === isSource)
-      .map(({ name }) => (
-        <option key={name} value={name}>
-          {ALIASES[name] ? `${name} (${ALIASES[name]})` : name}
-        </option>
-      ));
-  return (
-    <div className="field">
-      <label htmlFor={id}>Kind</label>
-      <select
-        id={id}
-        value={form?.name}
-        onChange={({ target }) => kinds.filter(({ name }) => name === target.value).forEach(onChange)}
-      >
-        <optgroup label="Checks">{options(false)}</optgroup>
-        <optgroup label="Discovery sources">{options(true)}</optgroup>
-      </select>
-      <small className="muted">{withCode(form?.about ?? "")}</small>
-    </div>
-  );
+/** The team of a typed secret. For a user with a selector, the node fills it in. */
+function SecretScope(props: { value: string; onChange: (scope: string) => void }) {
+  const { canReadAll, canConfigure } = usePermissions();
+  if (!canReadAll) return null;
+  const hint = canConfigure ? "Optional. A team can edit this check only if it owns the secret." : "The team's labels.";
+  return <SelectorField {...props} label="Team that owns the secret" hint={hint} required={!canConfigure} />;
 }
 
 export function CheckEditor({ forms, initial, saved, isNew = false }: Props) {
-  const { draft, guess, chosen, targetError, version, change, setTarget, setKind, settled } = useDraft(initial, isNew);
-  const [[last, setLast], [, navigate]] = [useState<Outcome>({}), useLocation()];
-  const [targetInput, targetId] = [useRef<HTMLInputElement>(null), useId()];
-  useEffect(() => targetInput.current?.focus(), [targetInput]);
-  const run = async (busy: string, action: (body: Keys) => Promise<Outcome>) => {
+  const editor = useDraft(initial, isNew);
+  const [last, setLast] = useState<Outcome>({});
+  const [scope, setScope] = useState("");
+  const [, navigate] = useLocation();
+  const secrets = useObjects(SECRETS).data?.map(({ name }) => name) ?? [];
+  const { draft } = editor;
+  const run = async (busy: string, action: (sent: Draft) => Promise<Outcome>) => {
     if (last.busy) return;
     setLast({ busy });
     let sent = draft;
     try {
-      sent = await settled();
-      setLast({ ...(await action(toBody(sent, saved?.id))), draft: sent });
+      sent = await editor.settled();
+      setLast({ ...(await action(sent)), draft: sent });
     } catch (error) {
       setLast({ error, draft: sent });
     }
   };
-  const submit = async (body: Keys) => {
-    const id = await save(body, saved);
-    showToast({ text: `${saved ? "Saved" : "Added"} ${id}.` });
+  const bodyOf = (sent: Draft) => toBody(sent, saved?.id);
+  const submit = async (sent: Draft) => {
+    const id = await withStoredSecret(sent, { scope, isSaving: true }, (ready) => save(bodyOf(ready), saved));
+    cacheName(id, String(sent.resource.name));
+    showToast({ text: `${saved ? "Saved" : "Added"} ${sent.resource.name}.` });
     navigate(resourcePage(id));
     return {};
   };
+  const test = async (sent: Draft) => ({
+    result: await withStoredSecret(sent, { scope, isSaving: false }, (ready) => testCheck(bodyOf(ready))),
+  });
+  const copy = async (sent: Draft) => {
+    if (findTypedSecret(sent.check)) throw new Error("YAML names a secret. Save first, or use a stored secret.");
+    return validateCheck(bodyOf(sent));
+  };
   const { error, result } = last.draft === draft ? last : ({} as Outcome);
-  const form = forms.kinds.find(({ name }) => name === draft.kind);
-  const [fields, hasAgent, isPush] = [form?.fields ?? [], "probe_agent" in draft.resource, draft.kind === "push"];
-  const first = fields.filter(
-    ({ name, required, is_target }) =>
-      required || is_target || name in draft.check || name === "password_secret" || fields.length <= SHORT_FORM,
-  );
-  const hasFields = !isNew || guess !== undefined || chosen !== undefined;
+  const errors = error instanceof ApiError ? error.fields : {};
+  const hasAgent = "probe_agent" in draft.resource;
+  const hasTypedSecret = findTypedSecret(draft.check) !== undefined;
+  const canTest = draft.kind !== "push" && !forms.kinds.find(({ name }) => name === draft.kind)?.is_source;
+  const step = { forms, editor, id: saved?.id };
   return (
     <form
-      className="card"
+      className="stack"
       onSubmit={(event) => {
         event.preventDefault();
         void run("Saving…", submit);
       }}
     >
-      <div className="fields">
-        {isNew && (
-          <div className="field">
-            <label htmlFor={targetId}>URL or address</label>
-            <input
-              {...{ id: targetId, ref: targetInput, spellCheck: false, autoCapitalize: "none", autoComplete: "off" }}
-              inputMode="url"
-              aria-invalid={targetError !== undefined}
-              aria-describedby={`${targetId}-help`}
-              onChange={({ target, nativeEvent }) =>
-                setTarget(target.value, (nativeEvent as InputEvent).inputType === "insertFromPaste")
-              }
-            />
-            <small id={`${targetId}-help`} className={targetError ? "field-error" : "muted"}>
-              {withCode(
-                targetError ??
-                  "Such as shop.example, db.example:5432 or 192.0.2.1. For a cron job, select the kind `push`.",
-              )}
-            </small>
-          </div>
-        )}
-        <KindPicker kinds={forms.kinds} form={form} onChange={setKind} />
-      </div>
-      {guess?.password_removed && (
-        <Warning>
-          The password in this address is not used or stored. Add it as a secret under Cluster › Configuration, or under{" "}
-          <code>secrets</code> in the node's file, and enter its name as the password secret.
-        </Warning>
-      )}
-      {hasFields && (
-        <FormContext key={version} value={{ errors: error instanceof ApiError ? error.fields : {}, hasAgent }}>
-          <FoldedFields
-            fields={fields}
-            first={first.map(({ name }) => name)}
-            more={`More ${draft.kind} options`}
-            pointer={`/check/${draft.kind}`}
-            keys={draft.check}
-            onChange={(check) => change({ check })}
-          />
-          <FoldedFields
-            fields={forms.resource
-              .filter(
-                ({ name }) =>
-                  !(saved && name === "id") && !(isPush && PROBE_KEYS.includes(name) && !(name in initial.resource)),
-              )
-              .map((field) => (form && field.name === "interval" ? { ...field, placeholder: form.interval } : field))}
-            first={["name", "interval"]}
-            more="Labels, thresholds and other settings"
-            pointer=""
-            keys={draft.resource}
-            onChange={(resource) => change({ resource })}
-          />
-        </FormContext>
-      )}
+      <FormContext value={{ errors, hasAgent, secrets, origins: originsOf(draft) }}>
+        <div className="card">
+          <Request {...step}>
+            {editor.guess?.password_removed && !hasTypedSecret && (
+              <Warning>The password in this address is not used. Enter it under Password.</Warning>
+            )}
+            {hasTypedSecret && <SecretScope value={scope} onChange={setScope} />}
+          </Request>
+        </div>
+        <div className="card">
+          <ExpectedResult {...step} initial={initial} />
+        </div>
+        <div className="card">
+          <Alerting {...step} />
+        </div>
+        <div className="card">
+          <OtherSettings {...step} />
+        </div>
+      </FormContext>
       <div className="editor-actions">
-        <div className="tools">
-          {!isPush && !form?.is_source && (
-            <button type="button" onClick={() => run("Testing…", async (body) => ({ result: await testCheck(body) }))}>
+        <div aria-live="polite">
+          {last.busy && <p className="muted">{last.busy}</p>}
+          {error !== undefined && <Failure error={error} />}
+          {result && <TestResult result={result} />}
+        </div>
+        <div className="form-buttons">
+          <button type="submit" className="primary" aria-disabled={!!last.busy}>
+            Save
+          </button>
+          {canTest && (
+            <button type="button" onClick={() => run("Testing…", test)}>
               Test
             </button>
           )}
-          <button type="submit" className="primary">
-            Save
-          </button>
-          <button type="button" onClick={() => run("Validating…", validateCheck)}>
+          <button type="button" onClick={() => run("Validating…", copy)}>
             Copy as YAML
           </button>
-          <Link href={saved ? resourcePage(saved.id) : "/resources"}>Cancel</Link>
-        </div>
-        <div aria-live="polite">
-          {last.busy && <p className="muted">{last.busy}</p>}
-          {error !== undefined &&
-            (hasFields ? (
-              <Failure error={error} />
-            ) : (
-              <Warning>Enter a valid URL or address, or select a kind.</Warning>
-            ))}
-          {result && <TestResult result={result} />}
+          <Link className="button" href={saved ? resourcePage(saved.id) : "/resources"}>
+            Cancel
+          </Link>
         </div>
       </div>
       {last.yaml && <YamlDialog yaml={last.yaml} close={() => setLast({})} />}

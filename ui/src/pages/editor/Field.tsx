@@ -1,12 +1,17 @@
-// Form controls for the keys of a declaration. They read their value only when mounted, so that half-typed text stays.
+// Form controls for the keys of a declaration.
 
-import { createContext, type ReactNode, useContext, useId, useState } from "react";
+import { Plus, X } from "lucide-react";
+import { type ReactNode, useContext, useState } from "react";
 import type { FormField } from "../../api/schemas";
+import { SelectField, TextAreaField, TextField } from "../../components/fields";
 import { withCode } from "../../components/withCode";
-import { formatInput, isKeys, type Keys, labelOf, parseInput, withKey } from "./draft";
+import { FormContext } from "./context";
+import { formatInput, isKeys, type Keys, parseInput, withKey } from "./draft";
+import { SecretField } from "./SecretField";
+import { labelAt } from "./wording";
 
-/** The node's errors by JSON pointer, and whether an agent runs the check. */
-export const FormContext = createContext({ errors: {} as Record<string, string>, hasAgent: false });
+/** The node describes the method of an `http` check as text, because it accepts any case. */
+const HTTP_METHODS = ["GET", "HEAD", "POST", "PUT", "OPTIONS"];
 
 interface Props<T = unknown> {
   field: FormField;
@@ -18,54 +23,53 @@ interface Props<T = unknown> {
   isItem?: boolean;
 }
 
-function Help({ id, about, error }: { id?: string; about: string; error?: string }) {
-  return (
-    <small id={id} className={error ? "field-error" : "muted"}>
-      {withCode(error ?? about)}
-    </small>
-  );
+const choiceText = (choice: string): string => (choice === "true" ? "Yes" : choice === "false" ? "No" : choice);
+
+interface Conversion {
+  parse: (text: string) => unknown;
+  format: (value: unknown) => string;
 }
 
-function Scalar({ field, label, pointer, value, onChange, isItem }: Props) {
-  const [id, error] = [useId(), useContext(FormContext).errors[pointer]];
+function Scalar({ field, label, pointer, value, onChange, isItem, conversion }: Props & { conversion?: Conversion }) {
   const { input, choices, placeholder, required } = field;
+  const parse = conversion?.parse ?? ((text: string) => parseInput(input, text));
+  const format = conversion?.format ?? ((given: unknown) => formatInput(input, given));
+  const [typed, setTyped] = useState("");
   const shared = {
-    id,
-    defaultValue: formatInput(input, value),
-    "aria-describedby": `${id}-help`,
-    "aria-invalid": error !== undefined,
+    label,
+    hint: !isItem && withCode(field.about),
+    error: Object.entries(useContext(FormContext).errors).find(([at]) => isWithin(at, pointer))?.[1],
+    // Half-typed text, such as "1.", stays for as long as it stands for the value.
+    value: format(parse(typed)) === format(value) ? typed : format(value),
     "aria-required": required,
-    onChange: ({ target }: { target: { value: string } }) =>
-      onChange(choices.find((one) => String(one) === target.value) ?? parseInput(input, target.value)),
+    onChange: ({ target }: { target: { value: string } }) => {
+      setTyped(target.value);
+      onChange(choices.find((one) => String(one) === target.value) ?? parse(target.value));
+    },
   };
-  const text = { ...shared, placeholder, spellCheck: false, autoCapitalize: "none", autoComplete: "off" };
-  return (
-    <div className="field">
-      <label htmlFor={id} className={isItem ? "sr-only" : undefined}>
-        {label}
-      </label>
-      {input === "choice" ? (
-        <select {...shared}>
-          {!(required && value) && <option value="">{placeholder ? `Default (${placeholder})` : "Not set"}</option>}
-          {choices.map(String).map((one) => (
-            <option key={one}>{one}</option>
-          ))}
-        </select>
-      ) : input === "multiline" || shared.defaultValue.includes("\n") ? (
-        <textarea {...text} rows={1} />
-      ) : (
-        <input {...text} />
-      )}
-      <Help id={`${id}-help`} about={isItem ? "" : field.about} error={error} />
-    </div>
-  );
+  if (input === "choice") {
+    const unset = required && value ? [] : [["", placeholder ? `Default (${choiceText(placeholder)})` : "Not set"]];
+    const options = [...unset, ...choices.map(String).map((one) => [one, choiceText(one)])];
+    return <SelectField {...shared} options={Object.fromEntries(options)} />;
+  }
+  if (input === "multiline" || shared.value.includes("\n"))
+    return <TextAreaField {...shared} placeholder={placeholder} rows={1} />;
+  return <TextField {...shared} placeholder={placeholder} spellCheck={false} />;
 }
+
+const isWithin = (inner: string, outer: string): boolean => `${inner}/`.startsWith(`${outer}/`);
+
+const STATUS_CODES: Conversion = {
+  parse: (text) => text.match(/[^\s,]+/g)?.map((code) => parseInput("any", code)),
+  format: (value) => [value ?? []].flat().join(", "),
+};
 
 function Group({ field, label, pointer, isItem, children }: Props & { children: ReactNode }) {
+  const error = useContext(FormContext).errors[pointer];
   return (
-    <fieldset className={`field group ${field.input}-group`}>
+    <fieldset className={`form-field group ${field.input}-group`}>
       <legend className={isItem ? "sr-only" : undefined}>{label}</legend>
-      <Help about={isItem ? "" : field.about} error={useContext(FormContext).errors[pointer]} />
+      <div className={error ? "form-hint invalid" : "form-hint"}>{withCode(error ?? (isItem ? "" : field.about))}</div>
       {children}
     </fieldset>
   );
@@ -110,16 +114,16 @@ function Rows(props: Props) {
           />
           <button
             type="button"
-            className="plain"
+            className="icon-button"
             aria-label={`Remove ${label} ${n + 1}`}
             onClick={() => update(rows.filter((other) => other !== row))}
           >
-            Remove
+            <X />
           </button>
         </div>
       ))}
       <button type="button" className="align-start" aria-label={`Add to ${label}`} onClick={add}>
-        Add
+        <Plus /> Add
       </button>
     </Group>
   );
@@ -129,22 +133,29 @@ function Field(props: Props) {
   const { field, pointer, value, onChange } = props;
   // A value of another shape, such as `false` for a threshold, is edited as JSON.
   const [fits] = useState(value == null || (field.input === "list" ? Array.isArray(value) : isKeys(value)));
+  if (field.name.endsWith("_secret") && field.input === "text") return <SecretField {...props} />;
+  if (field.name === "status")
+    return <Scalar {...props} conversion={STATUS_CODES} field={{ ...field, about: "Such as 200-299, 401." }} />;
+  if (pointer === "/check/http/method")
+    return <Scalar {...props} field={{ ...field, input: "choice", choices: HTTP_METHODS, about: "" }} />;
   if (!["list", "map", "object"].includes(field.input)) return <Scalar {...props} />;
   if (!fits) return <Scalar {...props} field={{ ...field, input: "any" }} />;
   if (field.input !== "object") return <Rows {...props} />;
   return (
     <Group {...props}>
-      <Fields
-        fields={field.fields}
-        pointer={pointer}
-        keys={isKeys(value) ? value : {}}
-        onChange={(keys) => onChange(Object.keys(keys).length > 0 ? keys : undefined)}
-      />
+      <div className="fields">
+        <Fields
+          fields={field.fields}
+          pointer={pointer}
+          keys={isKeys(value) ? value : {}}
+          onChange={(keys) => onChange(Object.keys(keys).length > 0 ? keys : undefined)}
+        />
+      </div>
     </Group>
   );
 }
 
-interface FieldsProps {
+export interface FieldsProps {
   fields: FormField[];
   pointer: string;
   keys: Keys;
@@ -154,38 +165,44 @@ interface FieldsProps {
 export function Fields({ fields, pointer, keys, onChange }: FieldsProps) {
   const { hasAgent } = useContext(FormContext);
   const usable = fields.filter((field) => hasAgent || !field.needs_agent || field.name in keys);
-  return (
-    <div className="fields">
-      {usable.map((field) => (
-        <Field
-          key={field.name}
-          field={field}
-          // The form also has the name of the resource.
-          label={field.name === "name" && /^\/check\/\w+$/.test(pointer) ? "Name to check" : labelOf(field.name)}
-          pointer={`${pointer}/${field.name}`}
-          value={keys[field.name]}
-          onChange={(value) => onChange(withKey(keys, field.name, value))}
-        />
-      ))}
-    </div>
-  );
+  // The controls start afresh for another kind, but not when an item moves within its list.
+  const kind = pointer.match(/^\/check\/\w+/)?.[0];
+  return usable.map((field) => (
+    <Field
+      key={`${kind} ${field.name}`}
+      field={field}
+      label={labelAt(`${pointer}/${field.name}`)}
+      pointer={`${pointer}/${field.name}`}
+      value={keys[field.name]}
+      onChange={(value) => onChange(withKey(keys, field.name, value))}
+    />
+  ));
 }
 
-/** Shows the fields named in `first`, in that order, and folds the others away until one of them has an error. */
-export function FoldedFields({ first, more, ...props }: FieldsProps & { first: string[]; more: string }) {
-  const [[names], [isOpen, setOpen]] = [useState([...new Set(first)]), useState(false)];
-  const others = props.fields.filter(({ name }) => !names.includes(name));
+/** Folds rare fields away until one of them has an error. Its summary counts those that are set. */
+export function Folded({ title, groups, children }: { title: string; groups: FieldsProps[]; children?: ReactNode }) {
+  const [isOpen, setOpen] = useState(false);
   const errors = Object.keys(useContext(FormContext).errors);
-  const hasError = others.some(({ name }) => errors.some((at) => `${at}/`.startsWith(`${props.pointer}/${name}/`)));
+  const pointers = groups.flatMap(({ fields, pointer }) => fields.map(({ name }) => `${pointer}/${name}`));
+  const hasError = pointers.some((pointer) => errors.some((at) => isWithin(at, pointer)));
+  const setFields = groups.flatMap(({ fields, keys }) =>
+    fields.filter(({ name, required }) => !required && name in keys),
+  );
   return (
-    <>
-      <Fields {...props} fields={names.flatMap((name) => props.fields.filter((field) => field.name === name))} />
-      {others.length > 0 && (
-        <details open={isOpen || hasError} onToggle={({ currentTarget }) => setOpen(currentTarget.open)}>
-          <summary>{more}</summary>
-          <Fields {...props} fields={others} />
-        </details>
-      )}
-    </>
+    <details
+      open={isOpen || hasError}
+      onToggle={({ currentTarget }) => setOpen(currentTarget.open)}
+      onInvalidCapture={() => setOpen(true)}
+    >
+      <summary>
+        {title} {setFields.length > 0 && <span className="muted">({setFields.length} set)</span>}
+      </summary>
+      <div className="fields">
+        {children}
+        {groups.map((group) => (
+          <Fields key={group.pointer} {...group} />
+        ))}
+      </div>
+    </details>
   );
 }

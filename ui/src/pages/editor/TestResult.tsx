@@ -1,5 +1,6 @@
 import type { CheckTest } from "../../api/schemas";
 import { formatValue, unitOf } from "../../base/format";
+import { readableName } from "../../base/titles";
 import { HealthLabel } from "../../components/health";
 import { withCode } from "../../components/withCode";
 
@@ -20,7 +21,7 @@ export function TestResult({ result: { health_status: health, reason, metrics } 
           <p className="tools">
             {Object.entries(metrics).map(([name, value]) => (
               <span key={name} className="chip">
-                {name}: {formatValue(value, unitOf(name))}
+                {readableName(name)}: {formatValue(value, unitOf(name))}
               </span>
             ))}
           </p>

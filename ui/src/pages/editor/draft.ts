@@ -91,10 +91,3 @@ export function formatInput(input: FormField["input"], value: unknown): string {
     ? value
     : JSON.stringify(value);
 }
-
-/** Turns `json_path` into "JSON path". */
-export const labelOf = (key: string): string =>
-  key
-    .replaceAll("_", " ")
-    .replace(/\b(url|id|ttl|tls|starttls|json|ca|sql|usd|rdap)\b/g, (word) => word.toUpperCase())
-    .replace(/^./, (first) => first.toUpperCase());

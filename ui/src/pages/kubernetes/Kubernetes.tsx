@@ -3,8 +3,9 @@ import { Link } from "wouter";
 import { HEALTH_STATUSES, zeroCounts } from "../../api/types";
 import { count, number } from "../../base/format";
 import { buildUrl, encodeSegment, resourcePage } from "../../base/url";
+import { AddCheckLink } from "../../components/AddCheckLink";
 import { HealthBar, HealthIcon, HealthLabel, HealthTiles, UnhealthyCounts } from "../../components/health";
-import { Card, Heading, Hint, StatList, Warning } from "../../components/layout";
+import { Card, Empty, Heading, Hint, StatList, Warning } from "../../components/layout";
 import { type Row, useFleet } from "../../live/fleet";
 import { ResourceList } from "../resources/ResourceList";
 
@@ -110,7 +111,11 @@ export default function Kubernetes({ cluster: wanted }: { cluster?: string }) {
       <>
         <Heading title={`Kubernetes: ${cluster}`}>
           {!isComplete && <span className="muted loading">Still loading…</span>}
-          {clusters.length > 1 && <Link href="/kubernetes">All clusters</Link>}
+          {clusters.length > 1 && (
+            <Link className="button" href="/kubernetes">
+              All clusters
+            </Link>
+          )}
         </Heading>
         {staleWarning}
         <Maps cluster={cluster} all={all} />
@@ -124,10 +129,14 @@ export default function Kubernetes({ cluster: wanted }: { cluster?: string }) {
       {staleWarning}
       {!isComplete && <p className="muted loading">Loading…</p>}
       {isComplete && (wanted || clusters.length === 0) && (
-        <Hint>
-          {wanted ? `Cluster ${wanted} was not found.` : "No Kubernetes clusters are monitored."} To monitor one, add{" "}
-          <code>{"sources: [{ kubernetes: { name: prod } }]"}</code> to the configuration.
-        </Hint>
+        <div className="card">
+          <Empty
+            title={wanted ? `Cluster ${wanted} was not found` : "No Kubernetes clusters are monitored"}
+            action={<AddCheckLink kind="kubernetes">Add cluster</AddCheckLink>}
+          >
+            A Kubernetes source discovers nodes, workloads and pods, and follows their health.
+          </Empty>
+        </div>
       )}
       <div className="card-grid">
         {clusters.map(([id, parts]) => (

@@ -4,14 +4,16 @@ import { listResources } from "../../api/client";
 import { useQuery } from "../../api/useQuery";
 import { count, formatValue, number } from "../../base/format";
 import { buildUrl, resourcePage, useQueryParams } from "../../base/url";
+import { AddCheckLink } from "../../components/AddCheckLink";
 import { HealthLabel, ResourceLink } from "../../components/health";
-import { Card, type Column, Heading, Hint, Table, Warning } from "../../components/layout";
+import { Card, type Column, Empty, Heading, Table, Warning } from "../../components/layout";
 import { useFleet } from "../../live/fleet";
 import { MAX_BOXES } from "../topology/graph";
 import { layoutMap } from "./layout";
 import { byHealth, byName, byUrgency, linksOf, type Measured, type NetworkLink, nameOf, type Port } from "./links";
 import { MapView } from "./MapView";
 import { trafficColumns } from "./traffic";
+import "../../styles/network.css";
 
 const [MAX_LINK_ROWS, MAX_UNLINKED] = [25, 60];
 /** With more linked ports, only the utilisation of links between monitored devices is requested. */
@@ -94,9 +96,14 @@ export default function Network() {
       {failure && <Warning>The utilisation may be out of date. {failure.message}</Warning>}
       {!fleet.isComplete && <p className="muted loading">Loading…</p>}
       {fleet.isComplete && devices.size === 0 && (
-        <Hint>
-          No network devices are monitored. Add an <code>snmp</code> source to see them and their links here.
-        </Hint>
+        <div className="card">
+          <Empty
+            title="No network devices are monitored"
+            action={<AddCheckLink kind="snmp">Add SNMP source</AddCheckLink>}
+          >
+            An SNMP source discovers switches and routers, their ports, and the links between them.
+          </Empty>
+        </div>
       )}
       {map.boxes.length >= MAX_BOXES && <Warning>The map is limited to {MAX_BOXES} boxes.</Warning>}
       {fleet.isComplete && map.boxes.length > 0 && (

@@ -6,15 +6,16 @@ import { useShortcut } from "../../base/shortcuts";
 import { buildUrl, resourcePage } from "../../base/url";
 import { Age, HealthIcon } from "../../components/health";
 import { useIncidentActions } from "../../components/incidentActions";
+import { useResourceNames } from "../../components/ResourceName";
 import { useFreezeOnHover } from "../../components/useFreezeOnHover";
 import { filterForLabel, labelFilterUrl } from "../../live/search";
 
 const key = (cause: Cause) => `${cause.resource_type ?? cause.incidents[0]} ${cause.subject}`;
 
-function Subject({ cause }: { cause: Cause }) {
+function Subject({ cause, name }: { cause: Cause; name: string }) {
   const { resource_type, health_status, resources, subject, place } = cause;
   if (resource_type === null) return <Link href={`/incidents/${cause.incidents[0]}`}>{subject}</Link>;
-  if (resources === 1) return <Link href={resourcePage(subject)}>{subject}</Link>;
+  if (resources === 1) return <Link href={resourcePage(subject)}>{name}</Link>;
   return (
     <Link href={buildUrl("/resources", { health_status, resource_type, ...(place ? filterForLabel(place) : {}) })}>
       {number(resources)} {typeName(resource_type, resources)}
@@ -39,7 +40,20 @@ function NotificationStatus({ cause, delay }: { cause: Cause; delay?: string }) 
   );
 }
 
-function CauseRow({ cause, isOver, delay }: { cause: Cause; isOver: boolean; delay?: string }) {
+function CauseRow({
+  cause,
+  name: given,
+  isOver,
+  delay,
+}: {
+  cause: Cause;
+  name?: string;
+  isOver: boolean;
+  delay?: string;
+}) {
+  // The situation no longer names a resolved cause, whose row stays while the pointer is on it.
+  const nameOf = useResourceNames(given || !cause.resource_type ? [] : [cause.subject]);
+  const name = given ?? nameOf(cause.subject);
   const { place, followers, incidents, acknowledged_by: owner } = cause;
   const actions = useIncidentActions();
   const root = cause.resources === 1 ? cause.subject : null;
@@ -48,7 +62,7 @@ function CauseRow({ cause, isOver, delay }: { cause: Cause; isOver: boolean; del
     <li className={owner || isOver ? "dimmed" : undefined} data-cause={key(cause)}>
       <span className="with-icon subject">
         {!isOver && <HealthIcon health={cause.health_status} />}
-        <Subject cause={cause} />
+        <Subject cause={cause} name={name} />
       </span>
       <span className="reason">
         <span title={cause.reason}>{isOver ? "Resolved or changed." : cause.reason}</span>
@@ -76,11 +90,7 @@ function CauseRow({ cause, isOver, delay }: { cause: Cause; isOver: boolean; del
       </span>
       <span className="action">
         {actions && !owner && !isOver && incidents.length > 0 && (
-          <button
-            type="button"
-            aria-label={`Acknowledge ${cause.subject}`}
-            onClick={() => actions.acknowledge(incidents)}
-          >
+          <button type="button" aria-label={`Acknowledge ${name}`} onClick={() => actions.acknowledge(incidents)}>
             Acknowledge
           </button>
         )}
@@ -99,7 +109,7 @@ function useDelays(causes: Cause[]) {
 }
 
 /** Current problems, one row per root cause, unacknowledged ones first. */
-export function Causes({ situation: { causes, problems } }: { situation: Situation }) {
+export function Causes({ situation: { causes, problems, names } }: { situation: Situation }) {
   const [{ shown, release, pointer }, actions] = [useFreezeOnHover(causes), useIncidentActions()];
   const delayOf = useDelays(causes);
   const present = new Map(causes.map((cause) => [key(cause), cause]));
@@ -116,6 +126,7 @@ export function Causes({ situation: { causes, problems } }: { situation: Situati
           <CauseRow
             delay={delayOf(present.get(key(cause)) ?? cause)}
             key={key(cause)}
+            name={names?.[cause.subject]}
             cause={present.get(key(cause)) ?? cause}
             isOver={!present.has(key(cause))}
           />

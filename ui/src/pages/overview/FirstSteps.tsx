@@ -49,7 +49,7 @@ export function FirstSteps({ resources }: { resources: number }) {
             <span className="step-number" aria-hidden>
               {isDone ? "✓" : n + 1}
             </span>
-            <Link href={path} className={n === next ? "primary-link" : undefined}>
+            <Link href={path} className={n === next ? "button primary" : undefined}>
               {name}
             </Link>
             <p className="muted">{isDone ? "Done." : about}</p>

@@ -1,11 +1,12 @@
 import { memo } from "react";
 import { Link } from "wouter";
-import { type Situation, total } from "../../api/types";
+import { type Counts, HEALTH_STATUSES, type Situation, total } from "../../api/types";
 import { now } from "../../base/clock";
 import { count, formatDuration, number, percent, timeOfDay } from "../../base/format";
 import { useStore } from "../../base/store";
 import { buildUrl } from "../../base/url";
-import { Age, HealthIcon, ResourceLink } from "../../components/health";
+import { AddCheckLink } from "../../components/AddCheckLink";
+import { Age, HealthIcon, HealthLabel, ResourceLink } from "../../components/health";
 import { Card, Hint, useTitle } from "../../components/layout";
 import { NotificationWarning } from "../../components/NotificationWarning";
 import { liveState, useOverallStatus } from "../../live/situation";
@@ -18,7 +19,6 @@ function Headline({ situation }: { situation?: Situation }) {
   const { health, headline, staleReason } = useOverallStatus();
   const worst = situation?.causes.filter((cause) => cause.health_status === health).map((cause) => cause.since);
   const since = staleReason ? undefined : worst?.sort()[0];
-  const inMaintenance = situation?.counts.MAINTENANCE ?? 0;
   return (
     <div className={`headline ${health}`}>
       <h1>
@@ -32,13 +32,27 @@ function Headline({ situation }: { situation?: Situation }) {
           </span>
         )}
         {situation && <Link href="/resources">{count(total(situation.counts), "resource")}</Link>}
-        {inMaintenance > 0 && (
-          <Link href={buildUrl("/resources", { health_status: "MAINTENANCE" })}>
-            {number(inMaintenance)} in maintenance
-          </Link>
-        )}
+        {situation && total(situation.counts) > 0 && <AddCheckLink />}
       </p>
     </div>
+  );
+}
+
+/** The number of resources in each health status. Each links to its list. */
+function HealthCounts({ counts }: { counts: Counts }) {
+  return (
+    <ul className="health-counts" aria-label="Resources by health">
+      {HEALTH_STATUSES.map((health) => (
+        <li key={health}>
+          <Link
+            className={counts[health] > 0 ? `card ${health}` : "card none"}
+            href={buildUrl("/resources", { health_status: health })}
+          >
+            <b>{number(counts[health])}</b> <HealthLabel health={health} />
+          </Link>
+        </li>
+      ))}
+    </ul>
   );
 }
 
@@ -80,7 +94,7 @@ const Details = memo(({ situation }: { situation: Situation }) => (
     <Causes situation={situation} />
     <FirstSteps resources={total(situation.counts)} />
     <NotificationWarning />
-    <MonitorStatus situation={situation} />
+    {total(situation.counts) > 0 && <HealthCounts counts={situation.counts} />}
     <div className="columns">
       <FleetMap cells={situation.cells} />
       <div className="stack">
@@ -90,7 +104,7 @@ const Details = memo(({ situation }: { situation: Situation }) => (
           <ul className="changes">
             {situation.changes.map(({ at, resource_id: id, health_status: health, reason }) => (
               <li key={`${id} ${at} ${health}`} title={reason}>
-                <ResourceLink id={id} health={health} />
+                <ResourceLink id={id} name={situation.names?.[id]} health={health} />
                 <span className="muted">
                   <Age since={at} /> ago
                 </span>
@@ -100,5 +114,6 @@ const Details = memo(({ situation }: { situation: Situation }) => (
         </Card>
       </div>
     </div>
+    <MonitorStatus situation={situation} />
   </>
 ));

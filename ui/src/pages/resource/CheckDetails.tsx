@@ -77,7 +77,7 @@ function TableCard({ table }: { table: DetailsTable }) {
   );
   return (
     <Card title={table.title}>
-      <Table rows={[...table.rows.keys()]} columns={columns} id={(row) => row} emptyText="None" />
+      <Table rows={[...table.rows.keys()]} columns={columns} id={(row) => row} />
     </Card>
   );
 }
@@ -96,9 +96,11 @@ export function CheckDetails({ query, title }: { query: QueryState<ResourceDetai
       <Card title={title} tools={age}>
         <QueryView query={query}>{(details) => <Server details={details} />}</QueryView>
       </Card>
-      {data.tables.map((table) => (
-        <TableCard key={table.name} table={table} />
-      ))}
+      {data.tables
+        .filter(({ rows }) => rows.length > 0)
+        .map((table) => (
+          <TableCard key={table.name} table={table} />
+        ))}
     </div>
   );
 }

@@ -18,6 +18,8 @@ const MAX_EVENTS = 20;
 function describe({ type, data: { infrastructure_status: status } }: ResourceEvent): string {
   if (type.endsWith("declared.v1")) return "Resource created.";
   if (type.endsWith("changed.v1")) return "Configuration changed.";
+  if (status.reason.startsWith("maintenance paused:"))
+    return status.reason.includes(" is over") ? "Resumed." : "Paused.";
   return status.reason || (status.previous_status ? `Previously ${status.previous_status.toLowerCase()}.` : "");
 }
 
@@ -65,6 +67,7 @@ export function Events({ resource }: { resource: Resource }) {
       )}
     </>
   );
+  if (query.data?.length === 0) return null;
   return (
     <Card title="Recent events">
       <QueryView query={query}>
@@ -72,7 +75,6 @@ export function Events({ resource }: { resource: Resource }) {
           <Table
             rows={events.toReversed()}
             id={({ id }) => id}
-            emptyText="No stored events."
             columns={[
               { name: "Time", cell: ({ time }) => formatTimestamp(time) },
               { name: "Health", cell: ({ data }) => <HealthLabel health={data.infrastructure_status.health_status} /> },

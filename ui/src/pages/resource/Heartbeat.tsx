@@ -27,7 +27,7 @@ export function Heartbeat({ resource, url }: { resource: Resource; url: string }
       title="Heartbeat"
       tools={
         <button type="button" onClick={() => setRotating(true)}>
-          Replace URL…
+          Replace URL
         </button>
       }
     >

@@ -60,7 +60,7 @@ function Metric({ name, title, resource, measured, period, anomalies }: MetricPr
   const chart = { title, lines, period, unit: unitOf(name) };
   const button = (
     <button type="button" className="plain" aria-label={`Thresholds for ${name}`} onClick={() => setOpen(true)}>
-      Thresholds…
+      Thresholds
     </button>
   );
   return (
@@ -114,22 +114,30 @@ export function History({ resource, tables }: { resource: Resource; tables: Deta
   const kind = Object.keys(resource.check)[0];
   const weight = (name: string) =>
     name in resource.thresholds || PRIMARY_METRICS.test(name) ? 0 : name.includes(":") ? 3 : unitOf(name) ? 1 : 2;
+  const uptime = timeline.data && !time.isAbsolute && (
+    <span>
+      Uptime <b>{percent(timeline.data.uptime_percent)}</b>{" "}
+      <span className="muted">
+        ({describeCounts(timeline.data.seconds, (seconds) => formatDuration(seconds * 1000))})
+      </span>
+    </span>
+  );
   return (
     <>
-      <Card title="Health history" tools={<ChangesLink id={id} />}>
+      <Card
+        title="Health history"
+        tools={
+          <>
+            {uptime}
+            <ChangesLink id={id} />
+          </>
+        }
+      >
         <QueryView query={timeline}>
           {(data) => (
             <>
               <HealthTimeline timeline={data.timeline} period={fitted(data.period)} />
               <Axis period={fitted(data.period)} />
-              {!time.isAbsolute && (
-                <p>
-                  Uptime <b>{percent(data.uptime_percent)}</b>{" "}
-                  <span className="muted">
-                    ({describeCounts(data.seconds, (seconds) => formatDuration(seconds * 1000))})
-                  </span>
-                </p>
-              )}
             </>
           )}
         </QueryView>

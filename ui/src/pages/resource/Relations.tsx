@@ -2,33 +2,35 @@ import { Link } from "wouter";
 import { graphql } from "../../api/client";
 import type { Health, Resource } from "../../api/types";
 import { useQuery } from "../../api/useQuery";
-import { linkText, number } from "../../base/format";
+import { number } from "../../base/format";
 import { buildUrl } from "../../base/url";
 import { ResourceLink } from "../../components/health";
 import { Card, QueryView } from "../../components/layout";
 
-type Related = { id: string; name: string; resourceType: string; healthStatus: Health }[];
+type Related = { id: string; name: string; healthStatus: Health }[];
 interface RelationsResponse {
   resource: { dependsOn: Related; dependsOnAny: Related; dependents: Related; dependentCount: number } | null;
 }
 
-const FIELDS = "{ id name resourceType healthStatus }";
+const FIELDS = "{ id name healthStatus }";
 const QUERY = `query ($id: String!) { resource(id: $id, stale: true) {
   dependsOn(first: 100) ${FIELDS} dependsOnAny(first: 100) ${FIELDS} dependents(first: 12) ${FIELDS} dependentCount
 } }`;
 
 function Links({ all }: { all: Related }) {
   if (all.length === 0) return <span className="muted">None</span>;
-  return all.map(({ id, name, resourceType, healthStatus }) => (
-    <ResourceLink key={id} id={id} name={linkText(id, resourceType, name)} health={healthStatus} />
-  ));
+  return all.map(({ id, name, healthStatus }) => <ResourceLink key={id} id={id} name={name} health={healthStatus} />);
 }
 
+/** The dependencies in both directions. Renders nothing for a resource without any. */
 export function Relations({ resource: { resource_id: id, sequence } }: { resource: Resource }) {
   const query = useQuery(`relations ${id}`, 5, {
     refetchOn: sequence,
     load: (signal) => graphql<RelationsResponse>(QUERY, { id }, signal),
   });
+  const found = query.data?.resource;
+  const isRelated = found && found.dependsOn.length + found.dependsOnAny.length + found.dependentCount > 0;
+  if (!isRelated && !query.failure) return null;
   return (
     <Card title="Dependencies" tools={<Link href={buildUrl("/topology", { root: id })}>Topology</Link>}>
       <QueryView query={query}>

@@ -1,20 +1,22 @@
 import { Link } from "wouter";
 import { INFRASTRUCTURE } from "../../api/client";
-import type { ResourceDetails, WhyNot } from "../../api/schemas";
+import { isPause, isPaused, readableReason } from "../../api/maintenance";
+import type { Impact as ImpactData, ResourceDetails, WhyNot } from "../../api/schemas";
 import type { Coverage, MaintenanceWindow, Resource as ResourceData } from "../../api/types";
 import { useQuery } from "../../api/useQuery";
 import { now } from "../../base/clock";
 import { capitalize, count, number, percent, timeOfDay, typeName } from "../../base/format";
 import { buildUrl, encodeSegment } from "../../base/url";
 import { ActionsCard } from "../../components/actions/ActionsCard";
+import { impactText } from "../../components/analysis/describe";
 import { Impact } from "../../components/analysis/Impact";
 import { CheckActions } from "../../components/CheckActions";
 import { Age, HealthIcon, HealthLabel, ResourceLink } from "../../components/health";
 import { IncidentActions } from "../../components/incidentActions";
-import { Card, Heading, Hint, QueryView, StatList, Warning } from "../../components/layout";
-import { MaintenanceButton } from "../../components/Maintenance";
+import { Card, Empty, Heading, Hint, QueryView, StatList, Warning } from "../../components/layout";
 import { MaintenanceWindows } from "../../components/MaintenanceWindows";
 import { TimeRangePicker } from "../../components/timeRange";
+import { nameLookup } from "../../live/names";
 import { labelFilterUrl, parseSelector } from "../../live/search";
 import { CheckDetails } from "./CheckDetails";
 import { CheckTarget } from "./CheckTarget";
@@ -22,10 +24,13 @@ import { Events } from "./Events";
 import { Heartbeat } from "./Heartbeat";
 import { History } from "./History";
 import { OpenPorts } from "./OpenPorts";
+import { Ownership } from "./Ownership";
 import { Ports } from "./Ports";
 import { Relations } from "./Relations";
 import { ResourceCapacity } from "./ResourceCapacity";
 import { ResourceLinks } from "./ResourceLinks";
+import "../../styles/details.css";
+import "../../styles/history.css";
 
 function CoverageNote({ resource }: { resource: ResourceData }) {
   const path = buildUrl("/api/v1/coverage", { since: "1h", resource_id: resource.resource_id });
@@ -71,9 +76,9 @@ function Summary({ resource, upstream }: { resource: ResourceData; upstream?: st
         all={[
           [
             "Health",
-            <HealthLabel key="" health={health} />,
+            <HealthLabel key="" health={health} text={isPaused(resource) ? "Paused" : undefined} />,
             <>
-              {resource.reason}
+              {readableReason(resource)}
               {about !== id && (
                 <span className="with-icon">
                   Caused by {about === upstream && "its upstream"} <ResourceLink id={about} />
@@ -128,6 +133,32 @@ function Summary({ resource, upstream }: { resource: ResourceData; upstream?: st
   );
 }
 
+/** Renders nothing unless another resource would be affected. */
+function ImpactCard({ id }: { id: string }) {
+  const { data } = useQuery<ImpactData>(buildUrl("/api/v1/analysis/impact", { resource_id: id }), 300);
+  if (!data || !impactText(data)) return null;
+  return (
+    <Card title="If this were down">
+      <Impact ids={[id]} />
+    </Card>
+  );
+}
+
+function NotFound() {
+  return (
+    <Empty
+      title="This resource was not found"
+      action={
+        <Link className="button" href="/resources">
+          View all resources
+        </Link>
+      }
+    >
+      It may have been deleted, or belong to another team.
+    </Empty>
+  );
+}
+
 function Details({ resource }: { resource: ResourceData }) {
   const { resource_id: id, name, namespace, region, cluster_id, labels, description } = resource;
   const pairs = Object.entries({
@@ -145,25 +176,29 @@ function Details({ resource }: { resource: ResourceData }) {
   );
   const covering = windows.data?.filter(
     (one) =>
+      !isPause(one) &&
       Date.parse(one.starts_at) <= now() &&
       (one.resource_ids.includes(id) || (one.selector !== null && parseSelector(one.selector)?.(labels))),
   );
   return (
     <>
-      <CheckTarget resource={resource} />
-      <p className="tools">
-        <span className="muted">
-          {capitalize(typeName(resource.resource_type))} “{name}”, managed by {resource.managed_by}
-          {resource.probe_agent && `, checked by agent ${resource.probe_agent}`}
-        </span>
-        {pairs.map(([key, value]) => (
-          <Link key={key} className="chip" href={labelFilterUrl(`${key}=${value}`)}>
-            {key}={value}
-          </Link>
-        ))}
-      </p>
-      {description && <Hint>{description}</Hint>}
-      <ResourceLinks id={id} />
+      <div className="resource-facts">
+        <CheckTarget resource={resource} />
+        <p className="tools">
+          <span className="muted">
+            {capitalize(typeName(resource.resource_type))} <code>{id}</code>
+            {resource.probe_agent && `, checked by agent ${resource.probe_agent}`}
+          </span>
+          {pairs.map(([key, value]) => (
+            <Link key={key} className="chip" href={labelFilterUrl(`${key}=${value}`)}>
+              {key}={value}
+            </Link>
+          ))}
+          <Ownership resource={resource} />
+        </p>
+        {description && <Hint>{description}</Hint>}
+        <ResourceLinks id={id} />
+      </div>
       {resource.stale_since && (
         <Warning>
           This data is stale: the resource's shard has not processed updates since{" "}
@@ -176,22 +211,20 @@ function Details({ resource }: { resource: ResourceData }) {
         </Warning>
       ))}
       <Summary resource={resource} upstream={checkDetails.data?.replication?.upstream?.resource_id} />
+      {resource.ping_url && <Heartbeat resource={resource} url={resource.ping_url} />}
+      <History resource={resource} tables={checkDetails.data?.tables} />
       {covering && covering.length > 0 && (
         <Card title="Maintenance windows">
           <MaintenanceWindows all={covering} />
         </Card>
       )}
       <ActionsCard targets={[id]} filter={{ resource: id }} />
-      {resource.ping_url && <Heartbeat resource={resource} url={resource.ping_url} />}
       <CheckDetails query={checkDetails} title={"path" in resource.check ? "Path" : "Server"} />
       {"ports" in resource.check && <OpenPorts resource={resource} />}
       {resource.resource_type === "NETWORK_DEVICE" && "source" in resource.check && <Ports device={id} name={name} />}
       <Relations resource={resource} />
       <ResourceCapacity id={id} />
-      <History resource={resource} tables={checkDetails.data?.tables} />
-      <Card title="If this were down">
-        <Impact ids={[id]} />
-      </Card>
+      <ImpactCard id={id} />
       <Events resource={resource} />
     </>
   );
@@ -202,12 +235,15 @@ export default function Resource({ id }: { id: string }) {
   const health = query.failure ? undefined : query.data?.health_status;
   return (
     <>
-      <Heading title={id} mark={health && <HealthIcon health={health} />}>
-        {query.data && <CheckActions resource={query.data} />}
-        {query.data && <MaintenanceButton ids={[id]} />}
+      <Heading title={query.data?.name ?? nameLookup.get()(id)} mark={health && <HealthIcon health={health} />}>
         <TimeRangePicker />
+        {query.data && <CheckActions resource={query.data} />}
       </Heading>
-      <QueryView query={query}>{(resource) => <Details resource={resource} />}</QueryView>
+      {query.failure?.status === 404 ? (
+        <NotFound />
+      ) : (
+        <QueryView query={query}>{(resource) => <Details resource={resource} />}</QueryView>
+      )}
     </>
   );
 }

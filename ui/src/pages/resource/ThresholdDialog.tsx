@@ -1,23 +1,25 @@
-import { type ComponentProps, useState } from "react";
-import { INFRASTRUCTURE, write } from "../../api/client";
+import { useState } from "react";
+import { ifUnchanged, resourcePath } from "../../api/checks";
+import { write } from "../../api/client";
 import type { Resource } from "../../api/types";
-import { capitalize, count } from "../../base/format";
-import { encodeSegment } from "../../base/url";
-import { Chart } from "../../components/Chart";
-import { Dialog, Hint, Select } from "../../components/layout";
+import { capitalize } from "../../base/format";
+import { FieldRow, SelectField, TextField } from "../../components/fields";
+import { Dialog, Hint } from "../../components/layout";
+import type { Line } from "../../components/lines";
 import { Form, showToast } from "../../components/toasts";
-import { countFirings } from "./firings";
+import { Ownership } from "./Ownership";
+import ThresholdPreview from "./ThresholdPreview";
 import { ThresholdRules } from "./ThresholdRules";
 import { hasCondition, thresholdFor } from "./thresholds";
 
 interface Props {
   resource: Resource;
   metric: string;
-  chart: ComponentProps<typeof Chart>;
+  chart: { title: string; unit: string; lines: Line[] };
   close: () => void;
 }
 
-/** Edits a metric's thresholds and previews how often they would have fired on past data. */
+/** Edits a metric's thresholds and previews when they would have fired. */
 export function ThresholdDialog({ resource: present, metric, chart, close }: Props) {
   // Snapshot the resource when the dialog opens, so that the node rejects the save after a concurrent change.
   const [resource] = useState(present);
@@ -32,56 +34,61 @@ export function ThresholdDialog({ resource: present, metric, chart, close }: Pro
   const save = async () => {
     const { [metric]: _, ...others } = resource.thresholds;
     const thresholds = hasCondition(limit) ? { ...others, [metric]: limit } : others;
-    const path = `${INFRASTRUCTURE}/resources/${encodeSegment(resource.resource_id)}`;
-    const tag = `"g${resource.generation}.r${resource.revision}"`;
-    const saved = await write("PUT", path, { ...resource, thresholds }, { "if-match": tag });
+    const path = resourcePath(resource.resource_id);
+    const saved = await write("PUT", path, { ...resource, thresholds }, ifUnchanged(resource));
     const undo = () => write("PUT", path, resource, { "if-match": saved.headers.get("etag") });
-    showToast({ text: `Thresholds for ${metric} saved.`, undo });
+    showToast({ text: `Saved the thresholds for ${chart.title}.`, undo });
     close();
   };
   const levels = (["warning", "critical"] as const).map((name) => {
     const set = (text: string) => setLimit({ ...limit, [name]: text === "" ? undefined : Number(text) });
     const value = limit[name] ?? "";
     return (
-      <div key={name} className="level">
-        <label>
-          {capitalize(name)}
-          <input
-            type="number"
-            step="any"
-            placeholder="none"
-            value={value}
-            onChange={({ target }) => set(target.value)}
-          />
-        </label>
+      <div key={name} className="form-field">
+        <TextField
+          label={capitalize(name)}
+          type="number"
+          step="any"
+          placeholder="none"
+          hint={chart.unit && `In ${chart.unit}.`}
+          value={value}
+          onChange={({ target }) => set(target.value)}
+        />
         <input
           type="range"
           aria-label={`Adjust the ${name} threshold`}
           {...{ min: 0, max: top, step: top / 100, value: value === "" ? top : value }}
           onChange={({ target }) => set(target.value)}
         />
-        <output>
-          Would have fired {count(countFirings(points, limit[name], limit), "time")} in this time range (currently{" "}
-          {countFirings(points, before[name], before)})
-        </output>
       </div>
     );
   });
+  const routed = {
+    id: resource.resource_id,
+    type: resource.resource_type,
+    name: resource.name,
+    labels: resource.labels,
+    namespace: resource.namespace,
+    region: resource.region,
+    cluster_id: resource.cluster_id,
+  };
   const fields = (
     <>
-      <Chart {...chart} height={160} limits={{ WARNING: limit.warning, CRITICAL: limit.critical }} />
-      <Select
-        label="Direction"
-        value={limit.direction ?? "above"}
-        options={{ above: "Alert when above the threshold", below: "Alert when below the threshold" }}
-        onChange={(side) => setLimit({ ...limit, direction: side === "below" ? "below" : "above" })}
-      />
-      {levels}
+      <FieldRow>
+        <SelectField
+          label="Alert when the value is"
+          value={limit.direction ?? "above"}
+          options={{ above: "Above the threshold", below: "Below the threshold" }}
+          onChange={({ target }) => setLimit({ ...limit, direction: target.value === "below" ? "below" : "above" })}
+        />
+        {levels}
+      </FieldRow>
       <ThresholdRules limit={limit} change={(changes) => setLimit({ ...limit, ...changes })} />
+      <ThresholdPreview resource={routed} metric={metric} limit={limit} staleAfter={resource.stale_after} />
     </>
   );
   return (
-    <Dialog title={`Thresholds for ${metric}`} close={close}>
+    <Dialog wide title={`Thresholds: ${chart.title}`} close={close}>
       {resource.managed_by === "api" ? (
         <Form action="Save" submit={save}>
           {fields}
@@ -89,7 +96,9 @@ export function ThresholdDialog({ resource: present, metric, chart, close }: Pro
       ) : (
         <div className="form">
           {fields}
-          <Hint>This resource is managed by {resource.managed_by}. Change its thresholds there:</Hint>
+          <Hint>
+            <Ownership resource={resource} />. Change its thresholds there:
+          </Hint>
           <pre>{`thresholds:\n  ${JSON.stringify(metric)}: ${JSON.stringify(limit, null, 1).replace(/\s+/g, " ")}`}</pre>
         </div>
       )}

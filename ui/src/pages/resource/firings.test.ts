@@ -1,12 +1,22 @@
 import { expect, test } from "vitest";
-import { countFirings } from "./firings";
+import { findFirings, replay } from "./firings";
 
 const points = [50, 91, 88, 92, 93, 94, 40, 95].map((value, n): [number, number] => [10 * n, value]);
+const line = { name: "cpu", points, maxGap: 15 };
 
-test("the firing count respects duration, hysteresis and direction", () => {
-  expect(countFirings(points, 90, {})).toBe(3);
-  expect(countFirings(points, 90, { hysteresis: 5 })).toBe(2);
-  expect(countFirings(points, 90, { for: "20s" })).toBe(1);
-  expect(countFirings(points, 45, { direction: "below" })).toBe(1);
-  expect(countFirings(points, undefined, {})).toBe(0);
+test("firings respect duration, hysteresis and direction", () => {
+  expect(findFirings(line, 90, {})).toHaveLength(3);
+  expect(findFirings(line, 90, { hysteresis: 5 })).toHaveLength(2);
+  expect(findFirings(line, 90, { for: "20s" })).toEqual([{ from: 50_000, to: 60_000 }]);
+  expect(findFirings(line, 45, { direction: "below" })).toEqual([{ from: 60_000, to: 70_000 }]);
+  expect(findFirings(line, undefined, {})).toEqual([]);
+});
+
+test("a jump beyond both levels fires once", () => {
+  const levels = replay(line, { warning: 80, critical: 93 }).map(({ health }) => health);
+  expect(levels).toEqual(["CRITICAL", "CRITICAL", "WARNING"]);
+});
+
+test("time without data does not count towards the duration", () => {
+  expect(findFirings({ ...line, points: points.toSpliced(4, 1) }, 90, { for: "20s" })).toEqual([]);
 });

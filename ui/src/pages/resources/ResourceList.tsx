@@ -1,16 +1,19 @@
+import { X } from "lucide-react";
 import { useDeferredValue, useMemo, useRef, useState } from "react";
-import { Link } from "wouter";
+import { Link, useLocation } from "wouter";
 import { usePermissions } from "../../api/session";
 import { HEALTH_STATUSES, type Health } from "../../api/types";
 import { count, number, percent, typeName } from "../../base/format";
 import { useShortcut } from "../../base/shortcuts";
 import { useQueryParams } from "../../base/url";
+import { AddCheckLink } from "../../components/AddCheckLink";
 import { HealthLabel } from "../../components/health";
-import { Dialog, Select, Table, Warning } from "../../components/layout";
-import { MaintenanceButton } from "../../components/Maintenance";
+import { Dialog, Empty, Select, Table, Warning } from "../../components/layout";
 import { type Row, useFleet } from "../../live/fleet";
 import { commonLabels, enumValues, FILTERS, labelFilterUrl, parseSelector, search } from "../../live/search";
 import { Rows } from "./Rows";
+import { SelectionActions } from "./SelectionActions";
+import "../../styles/resources.css";
 
 function CommonLabelsDialog({ some, all, close }: { some: Row[]; all: Row[]; close: () => void }) {
   const [labels] = useState(() => commonLabels(some, all));
@@ -38,10 +41,35 @@ function CommonLabelsDialog({ some, all, close }: { some: Row[]; all: Row[]; clo
   );
 }
 
+function NoResources() {
+  return (
+    <Empty title="Nothing is monitored yet" action={<AddCheckLink />}>
+      Start with the address of a web site, a server or a database.
+    </Empty>
+  );
+}
+
+function NoMatches() {
+  const [path] = useLocation();
+  return (
+    <Empty
+      title="No resource matches"
+      action={
+        <Link className="button" href={path}>
+          Clear filters
+        </Link>
+      }
+    />
+  );
+}
+
 /** Lists all resources, or those of one cluster. Filters are stored in the URL. */
 export function ResourceList({ cluster }: { cluster?: string }) {
   const [fleet, [parameters, change], { canWrite }] = [useFleet(), useQueryParams(), usePermissions()];
-  const [selected, setSelected] = useState<ReadonlySet<string>>(new Set());
+  const [ticked, setSelected] = useState<ReadonlySet<string>>(new Set());
+  // Deleted resources leave the selection.
+  const selectedRows = useMemo(() => [...ticked].flatMap((id) => fleet.byId.get(id) ?? []), [ticked, fleet]);
+  const selected = useMemo(() => new Set(selectedRows.map((row) => row.resource_id)), [selectedRows]);
   const [isComparing, setComparing] = useState(false);
   const field = useRef<HTMLInputElement>(null);
   useShortcut("/", () => field.current?.focus());
@@ -65,8 +93,8 @@ export function ResourceList({ cluster }: { cluster?: string }) {
           ref={field}
           type="search"
           className="grow"
-          aria-label="Filter by name, label or reason"
-          placeholder="Filter by name, label or reason  ( / )"
+          aria-label="Search by name, address, label or reason"
+          placeholder="Search by name, address, label or reason  ( / )"
           value={parameters.get("q") ?? ""}
           onChange={(event) => change({ q: event.target.value })}
         />
@@ -96,11 +124,11 @@ export function ResourceList({ cluster }: { cluster?: string }) {
             title="Remove this filter"
             onClick={() => change({ [name]: null })}
           >
-            {name}: {parameters.getAll(name).join(", ")} ✕
+            {name}: {parameters.getAll(name).join(", ")} <X />
           </button>
         ))}
         <span className="grow" />
-        {selected.size > 0 && <MaintenanceButton ids={[...selected]} done={() => setSelected(new Set())} />}
+        <SelectionActions rows={selectedRows} clear={() => setSelected(new Set())} />
         {(selected.size > 0 || (rows.length > 0 && rows.length < fleet.rows.length)) && (
           <button type="button" onClick={() => setComparing(true)}>
             Common labels
@@ -111,16 +139,20 @@ export function ResourceList({ cluster }: { cluster?: string }) {
       {labels && !parseSelector(labels) && (
         <Warning>Invalid label selector. Example: team=shop,tier in (web,api)</Warning>
       )}
-      <Rows
-        rows={rows}
-        byId={fleet.byId}
-        queryKey={queryKey}
-        selected={selected}
-        onSelect={canWrite ? setSelected : undefined}
-      />
+      {rows.length === 0 && fleet.isComplete ? (
+        <div className="card">{fleet.rows.length === 0 ? <NoResources /> : <NoMatches />}</div>
+      ) : (
+        <Rows
+          rows={rows}
+          byId={fleet.byId}
+          queryKey={queryKey}
+          selected={selected}
+          onSelect={canWrite ? setSelected : undefined}
+        />
+      )}
       {isComparing && (
         <CommonLabelsDialog
-          some={selected.size > 0 ? fleet.rows.filter((row) => selected.has(row.resource_id)) : rows}
+          some={selected.size > 0 ? selectedRows : rows}
           all={fleet.rows}
           close={() => setComparing(false)}
         />

@@ -1,10 +1,9 @@
 import { useVirtualizer } from "@tanstack/react-virtual";
 import { type KeyboardEvent, useEffect, useRef } from "react";
-import { formatDuration, formatValue, number, typeName } from "../../base/format";
-import { HealthTimeline } from "../../components/HealthTimeline";
-import { Age, ResourceLink } from "../../components/health";
+import { number } from "../../base/format";
 import { useFreezeOnHover } from "../../components/useFreezeOnHover";
 import type { Row } from "../../live/fleet";
+import { Cells, HeaderCells } from "./Cells";
 import { useRecent } from "./useRecent";
 
 /** Maximum number of resource ids in one maintenance window. */
@@ -36,7 +35,7 @@ export function Rows({ rows: fresh, byId, queryKey, selected, onSelect }: Props)
   const virtual = useVirtualizer({
     count: rows.length,
     getScrollElement: () => scroller.current,
-    estimateSize: () => 30,
+    estimateSize: () => 50,
     overscan: 8,
   });
   // biome-ignore lint/correctness/useExhaustiveDependencies: a filter change scrolls back to the top
@@ -58,7 +57,7 @@ export function Rows({ rows: fresh, byId, queryKey, selected, onSelect }: Props)
           <thead>
             <tr aria-rowindex={1}>
               {onSelect && (
-                <th scope="col">
+                <th scope="col" className="select">
                   <label>
                     <span className="sr-only">Select all (up to {number(MAX_SELECTED)})</span>
                     <input
@@ -71,64 +70,28 @@ export function Rows({ rows: fresh, byId, queryKey, selected, onSelect }: Props)
                   </label>
                 </th>
               )}
-              <th scope="col" className="subject">
-                Resource
-              </th>
-              <th scope="col" className="type">
-                Type
-              </th>
-              <th scope="col" className="location">
-                Location
-              </th>
-              <th scope="col" className="duration">
-                Duration
-              </th>
-              <th scope="col" className="recent">
-                Last {history ? formatDuration(history.period.to - history.period.from) : "1 h"}
-              </th>
-              <th scope="col" className="latency">
-                Latency
-              </th>
-              <th scope="col" className="reason">
-                Reason
-              </th>
+              <HeaderCells history={history} />
             </tr>
           </thead>
           <tbody style={{ height: virtual.getTotalSize(), paddingTop: items[0]?.start }} onKeyDown={move}>
             {items.map(({ index }) => {
               // The row order may be frozen, but health always comes from the live data.
               const held = rows[index] as Row;
-              const [id, row] = [held.resource_id, byId.get(held.resource_id)];
-              const recent = history?.byId.get(id);
+              const id = held.resource_id;
+              const row = byId.get(id);
               return (
                 <tr key={id} ref={virtual.measureElement} data-index={index} aria-rowindex={index + 2}>
                   {onSelect && (
-                    <td>
+                    <td className="select">
                       <input
                         type="checkbox"
-                        aria-label={`Select ${id}`}
+                        aria-label={`Select ${held.name}`}
                         checked={selected.has(id)}
                         onChange={() => toggle(id)}
                       />
                     </td>
                   )}
-                  <td className="subject" title={held.name}>
-                    <ResourceLink id={id} health={row?.health_status} />
-                  </td>
-                  <td className="type">{typeName(held.resource_type)}</td>
-                  <td className="location">{[held.region, held.namespace].filter(Boolean).join(" · ")}</td>
-                  <td className="duration">{row && <Age since={row.health_since} />}</td>
-                  <td className="recent">
-                    {history && recent ? (
-                      <HealthTimeline timeline={recent.timeline} period={history.period} />
-                    ) : (
-                      <div className="timeline" />
-                    )}
-                  </td>
-                  <td className="latency">{recent?.latency !== undefined && formatValue(recent.latency, "ms")}</td>
-                  <td className="reason" title={row?.reason}>
-                    {row?.reason ?? "Resource deleted."}
-                  </td>
+                  <Cells row={row ?? held} isDeleted={!row} history={history} />
                 </tr>
               );
             })}

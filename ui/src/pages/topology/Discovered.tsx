@@ -9,7 +9,9 @@ import type { QueryState } from "../../api/useQuery";
 import { number } from "../../base/format";
 import { buildUrl, encodeSegment } from "../../base/url";
 import { Card, type Column, Dialog, Hint, QueryView, Table, Warning } from "../../components/layout";
+import { ResourceName, useResourceNames } from "../../components/ResourceName";
 import { runAction } from "../../components/toasts";
+import { nameLookup } from "../../live/names";
 
 const MAX_ROWS = 100;
 const STATUS_LABELS = { suggested: "Suggested", cycle: "Part of a cycle", declared: "Declared", observed: "Observed" };
@@ -22,7 +24,7 @@ async function accept({ client, server }: DiscoveredDependency) {
   const tag = `"g${resource.generation}.r${resource.revision}"`;
   const saved = await write("PUT", path, { ...resource, depends_on }, { "if-match": tag });
   const undo = () => write("PUT", path, resource, { "if-match": saved.headers.get("etag") });
-  return { text: `${client.resource_id} now depends on ${server.resource_id}.`, undo };
+  return { text: `${resource.name} now depends on ${nameLookup.get()(server.resource_id ?? "")}.`, undo };
 }
 
 /** Orders accepted links like suggestions, so that accepting one moves no other button under the pointer. */
@@ -40,12 +42,13 @@ function declaration({ client, server }: DiscoveredDependency) {
 }
 
 function End({ end: { resource_id: id, host_id: host, process } }: { end: DiscoveredDependency["client"] }) {
+  const nameOf = useResourceNames([id ?? "", host ?? ""]);
   if (id === null) return <span className="muted">Unknown</span>;
   const program = id.endsWith(`:${process}`) ? null : process;
   return (
     <span>
-      <Link href={buildUrl("/topology", { root: id })}>{id}</Link>{" "}
-      <span className="muted">{[program, host && host !== id && `on ${host}`].filter(Boolean).join(" ")}</span>
+      <Link href={buildUrl("/topology", { root: id })}>{nameOf(id)}</Link>{" "}
+      <span className="muted">{[program, host && host !== id && `on ${nameOf(host)}`].filter(Boolean).join(" ")}</span>
     </span>
   );
 }
@@ -68,8 +71,9 @@ export function Discovered({ query }: { query: QueryState<DiscoveredDependencies
     { name: "Address", cell: (link) => link.address },
     { name: "Connections", cell: (link) => number(link.connections), kind: "number" },
     { name: "Status", cell: (link) => STATUS_LABELS[link.status] },
-    { name: "Action", cell: action },
+    { name: "Actions", cell: action },
   ];
+  if (query.data?.total === 0 && query.data.warnings.length === 0) return null;
   return (
     <Card title="Discovered dependencies">
       <QueryView query={query}>
@@ -96,7 +100,7 @@ export function Discovered({ query }: { query: QueryState<DiscoveredDependencies
         <Dialog title="Accept a dependency" close={() => setManual(undefined)}>
           <div className="form">
             <Hint>
-              {manual.client.resource_id} is managed by {manual.client.managed_by}. Add this to its declaration:
+              <ResourceName id={manual.client.resource_id ?? ""} /> is read-only here. Add this to its declaration:
             </Hint>
             <pre>{declaration(manual)}</pre>
           </div>

@@ -1,5 +1,5 @@
 import { Link } from "wouter";
-import { linkText, number, typeName } from "../../base/format";
+import { number, typeName } from "../../base/format";
 import { buildUrl, resourcePage } from "../../base/url";
 import { HealthIcon } from "../../components/health";
 import { type Box, reachable } from "./graph";
@@ -47,15 +47,15 @@ export function GraphView({ all, root, isOutline, hovered, onHover, opened, open
       children: (
         <>
           <HealthIcon health={health} />
-          <span>
-            {box.hasUnhealthyDependents ? `${some} with unhealthy dependents` : some || linkText(key, type, box.name)}
-          </span>
+          <span>{box.hasUnhealthyDependents ? `${some} with unhealthy dependents` : some || box.name}</span>
         </>
       ),
     };
     if (!some) {
       const href = key === root ? resourcePage(key) : buildUrl("/topology", { root: key });
-      const relations = parents.map((id) => `${discovered.includes(id) ? "connects to" : "depends on"} ${id}`);
+      const relations = parents.map(
+        (id) => `${discovered.includes(id) ? "connects to" : "depends on"} ${byKey.get(id)?.name ?? id}`,
+      );
       return <Link key={key} href={href} title={[key, ...relations].join("\n")} {...shared} />;
     }
     if (!opened.has(key)) return <button key={key} type="button" onClick={() => open(key)} {...shared} />;

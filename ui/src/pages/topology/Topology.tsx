@@ -4,11 +4,12 @@ import type { DiscoveredDependencies } from "../../api/types";
 import { useQuery } from "../../api/useQuery";
 import { count } from "../../base/format";
 import { buildUrl, resourcePage, useQueryParams } from "../../base/url";
-import { Heading, Hint, Warning } from "../../components/layout";
+import { Empty, Heading, Warning } from "../../components/layout";
 import { useFleet } from "../../live/fleet";
 import { Discovered } from "./Discovered";
 import { GraphView } from "./GraphView";
 import { childrenOf, type GraphRow, layoutGraph, MAX_BOXES, reachable, withDiscovered } from "./graph";
+import "../../styles/network.css";
 
 export default function Topology() {
   const [present, root] = [useFleet(), useQueryParams()[0].get("root")];
@@ -31,15 +32,24 @@ export default function Topology() {
     [about, children],
   );
   const clientCount = about && drawn.rows.filter((row: GraphRow) => row.discovered?.includes(about)).length;
+  const nameOf = (id: string) => fleet.byId.get(id)?.name ?? id;
   return (
     <>
       <Heading title="Topology">
-        {root && <Link href={resourcePage(root)}>Open {root}</Link>}
-        {root && <Link href="/topology">Show all</Link>}
+        {root && (
+          <Link className="button" href={resourcePage(root)}>
+            Open {nameOf(root)}
+          </Link>
+        )}
+        {root && (
+          <Link className="button" href="/topology">
+            Show all
+          </Link>
+        )}
       </Heading>
       <p className="muted caption" role="status">
         {about
-          ? `${about} has ${count(dependentCount, "direct or indirect dependent")}.${clientCount ? ` Undeclared connections come from ${count(clientCount, "resource")}.` : ""}`
+          ? `${nameOf(about)} has ${count(dependentCount, "direct or indirect dependent")}.${clientCount ? ` Undeclared connections come from ${count(clientCount, "resource")}.` : ""}`
           : "Each resource depends on those to its left. Hover over one to highlight its dependents."}
       </p>
       {fleet.staleReason && <Warning>This data may be out of date. {fleet.staleReason}</Warning>}
@@ -50,11 +60,18 @@ export default function Topology() {
         </Warning>
       )}
       {fleet.isComplete && all.length === 0 && (
-        <Hint>
-          {root
-            ? `Resource ${root} was not found.`
-            : "No dependencies are defined. Add depends_on to a resource to see them here."}
-        </Hint>
+        <div className="card">
+          <Empty
+            title={root ? `Resource ${root} was not found` : "No dependencies yet"}
+            action={
+              <Link className="button primary" href="/resources">
+                Choose a resource
+              </Link>
+            }
+          >
+            Edit a check and choose what it depends on. An outage then notifies only about its root cause.
+          </Empty>
+        </div>
       )}
       {all.length > 0 && (
         <GraphView

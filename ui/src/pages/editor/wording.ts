@@ -1,0 +1,79 @@
+// Plain names for the kinds of check and their keys. Those that are not listed get a name derived from their own.
+
+export const KIND_NAMES: Record<string, string> = {
+  http: "Web site or API (HTTP)",
+  http_steps: "Several HTTP requests",
+  tcp: "Port (TCP)",
+  icmp: "Ping",
+  push: "Cron job or heartbeat",
+  dns: "DNS record",
+  tls: "TLS certificate",
+  domain: "Domain registration",
+  path: "Network path (traceroute)",
+  ports: "Open ports",
+  grpc: "gRPC",
+  websocket: "WebSocket",
+  ntp: "Time server (NTP)",
+  host: "Host (CPU, memory, disks)",
+  systemd: "systemd unit",
+  exec: "Command or Nagios plugin",
+  postgres: "PostgreSQL",
+  mysql: "MySQL",
+};
+
+/** By key, or by kind and key. */
+const LABELS: Record<string, string> = {
+  status: "Accepted status codes",
+  body: "Request body",
+  body_contains: "Response contains",
+  body_regex: "Response matches the pattern",
+  equals: "Value at the JSON path",
+  expect: "Response contains",
+  send: "Text to send",
+  min_days: "Days of warning before expiry",
+  verify: "Verify the certificate",
+  tls: "Use TLS",
+  follow_redirects: "Redirects to follow",
+  count: "Packets per check",
+  max_loss_percent: "Maximum packet loss (%)",
+  user: "Username",
+  args: "Arguments",
+  basic_auth: "Login",
+  proxy_auth: "Proxy login",
+  rules: "Health rules",
+  grace: "Grace period",
+  on_missed: "Health after a missed run",
+  failures: "Failed checks before alerting",
+  successes: "Passed checks before recovery",
+  confirm: "Confirm failures from other nodes",
+  stale_after: "Time without a result until unknown",
+  flapping: "Flap detection",
+  probe_region: "Run from the region",
+  cluster_id: "Cluster",
+  for: "Must last for",
+  "dns.name": "Name to look up",
+  "dns.type": "Record type",
+  "dns.expect": "Expected values",
+  "domain.name": "Domain",
+  "ports.expect": "Ports that must be open",
+  "process.name": "Process name",
+  "process.min": "Minimum number of processes",
+  "process.max": "Maximum number of processes",
+  "push.ttl": "Reports at least every",
+  "push.schedule": "Or on the cron schedule",
+};
+
+/** Turns `json_path` into "JSON path". */
+export const inWords = (key: string): string =>
+  key
+    .replaceAll("_", " ")
+    .replace(/\b(url|id|ttl|tls|starttls|json|ca|sql|usd|rdap|aws|gpu|snmp|sasl)\b/g, (word) => word.toUpperCase())
+    .replace(/^./, (first) => first.toUpperCase());
+
+/** Returns the label of the field at a JSON pointer. An item of a list has the label of the list. */
+export function labelAt(pointer: string): string {
+  const path = pointer.split("/").filter((segment) => !/^\d*$/.test(segment));
+  const key = path.at(-1) ?? "";
+  const known = [path.slice(1).join("."), key].find((name) => Object.hasOwn(LABELS, name));
+  return (known && LABELS[known]) || inWords(key);
+}

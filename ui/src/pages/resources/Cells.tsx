@@ -1,0 +1,76 @@
+// The columns of the resource list.
+
+import { isPaused, readableReason } from "../../api/maintenance";
+import { capitalize, formatDuration, formatValue, percent, typeName } from "../../base/format";
+import { HealthTimeline } from "../../components/HealthTimeline";
+import { Age, ResourceLink } from "../../components/health";
+import { Badge } from "../../components/layout";
+import type { Row } from "../../live/fleet";
+import type { RecentRows } from "./useRecent";
+
+const MAX_LABELS = 2;
+
+export function HeaderCells({ history }: { history?: RecentRows }) {
+  const titles = {
+    subject: "Name",
+    target: "Target",
+    labels: "Labels",
+    status: "Status",
+    recent: `Last ${history ? formatDuration(history.period.to - history.period.from) : "1 h"}`,
+    uptime: "Uptime, 24 h",
+    latency: "Latency",
+  };
+  return Object.entries(titles).map(([className, title]) => (
+    <th key={className} scope="col" className={className}>
+      {title}
+    </th>
+  ));
+}
+
+function Status({ row }: { row: Row }) {
+  return (
+    <>
+      <div>
+        {isPaused(row) ? "Paused" : capitalize(row.health_status)}{" "}
+        <span className="muted">
+          for <Age since={row.health_since} />
+        </span>
+      </div>
+      {row.reason && <small title={row.reason}>{readableReason(row)}</small>}
+    </>
+  );
+}
+
+export function Cells({ row, isDeleted, history }: { row: Row; isDeleted: boolean; history?: RecentRows }) {
+  const recent = history?.byId.get(row.resource_id);
+  const labels = Object.entries(row.labels).map((pair) => pair.join("="));
+  return (
+    <>
+      <td className="subject">
+        <ResourceLink id={row.resource_id} name={row.name} health={isDeleted ? undefined : row.health_status} />
+        <small>
+          {[typeName(row.resource_type), row.namespace, row.cluster_id, row.region].filter(Boolean).join(" · ")}
+        </small>
+      </td>
+      <td className="target" title={row.target}>
+        {row.target}
+      </td>
+      <td className="labels" title={labels.join("\n")}>
+        {labels.slice(0, MAX_LABELS).map((label) => (
+          <Badge key={label}>{label}</Badge>
+        ))}
+        {labels.length > MAX_LABELS && <small>+{labels.length - MAX_LABELS}</small>}
+      </td>
+      <td className="status">{isDeleted ? "Resource deleted." : <Status row={row} />}</td>
+      <td className="recent">
+        {history && recent ? (
+          <HealthTimeline timeline={recent.timeline} period={history.period} />
+        ) : (
+          <div className="timeline" />
+        )}
+      </td>
+      <td className="uptime">{recent?.uptime === undefined ? "–" : percent(recent.uptime)}</td>
+      <td className="latency">{formatValue(recent?.latency, "ms")}</td>
+    </>
+  );
+}
