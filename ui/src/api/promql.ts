@@ -8,10 +8,25 @@ export interface TimeRange {
   to: number;
 }
 
+/** The observations above `lower`, up to `upper`. Either bound can be infinite. */
+export interface Bucket {
+  lower: number;
+  upper: number;
+  count: number;
+}
+
+export interface HistogramSample {
+  /** Unix time in seconds. */
+  time: number;
+  buckets: Bucket[];
+}
+
 export interface Series {
   labels: Labels;
   /** Pairs of Unix time in seconds and value. */
   points: [number, number][];
+  /** The samples of a native histogram. */
+  histograms?: HistogramSample[];
 }
 
 export interface QueryResult {
@@ -26,9 +41,32 @@ export interface QueryResult {
 export const MAX_SERIES = 100;
 
 type Sample = [number, string];
+type NativeBucket = [boundaryRule: number, lower: string, upper: string, count: string];
+type NativeSample = [number, { buckets?: NativeBucket[] }];
+interface ResponseSeries {
+  metric: Labels;
+  values?: Sample[];
+  value?: Sample;
+  histograms?: NativeSample[];
+  histogram?: NativeSample;
+}
 interface QueryResponse {
-  data: { resultType: string; result: { metric: Labels; values?: Sample[]; value?: Sample }[] };
+  data: { resultType: string; result: ResponseSeries[] };
   warnings?: string[];
+}
+
+/** Parses the bound of a bucket, including `+Inf` and `-Inf`. Returns NaN for anything else. */
+export const parseBound = (text?: string): number => (text ? Number(text.replace(/inf$/i, "Infinity")) : Number.NaN);
+
+function parseHistogram([time, { buckets = [] }]: NativeSample): HistogramSample {
+  return {
+    time,
+    buckets: buckets.map(([, lower, upper, count]) => ({
+      lower: parseBound(lower),
+      upper: parseBound(upper),
+      count: Number(count),
+    })),
+  };
 }
 
 /** Calls an endpoint that also accepts its parameters as a form, which a variable with many values needs. */
@@ -67,6 +105,10 @@ export function expandVariables(expr: string, period: TimeRange, step: number): 
   );
 }
 
+/** Returns the resolution in seconds that divides a period into about this many points. */
+export const stepOf = ({ from, to }: TimeRange, points: number): number =>
+  Math.max(1, Math.ceil((to - from) / 1000 / points));
+
 /** Runs a range query with about `points` steps, or an instant query at the end of the range if `points` is 1. */
 export async function evaluate(
   expr: string,
@@ -75,18 +117,40 @@ export async function evaluate(
   signal?: AbortSignal,
   limit = MAX_SERIES,
 ): Promise<QueryResult> {
-  const step = Math.max(1, Math.ceil((period.to - period.from) / 1000 / (points > 1 ? points : 240)));
+  const step = stepOf(period, points > 1 ? points : 240);
   const shared = { query: expandVariables(expr, period, step), limit: `${limit}` };
   // Align to the step, so that the graph keeps its shape between refreshes.
   const [start, end] = [period.from, period.to].map((at) => `${Math.floor(at / 1000 / step) * step}`);
-  const { data, warnings = [] } = await (points > 1
+  const response = await (points > 1
     ? getOrPost<QueryResponse>("/api/v1/query_range", { ...shared, start, end, step: `${step}` }, signal)
     : getOrPost<QueryResponse>("/api/v1/query", { ...shared, time: `${period.to / 1000}` }, signal));
+  return parseResult(response, period, step);
+}
+
+/** Runs a range query every `step` seconds from exactly the start of the period. It expands no variables. */
+export async function evaluateSteps(
+  expr: string,
+  period: TimeRange,
+  step: number,
+  signal?: AbortSignal,
+): Promise<QueryResult> {
+  const parameters: QueryParams = {
+    query: expr,
+    start: `${period.from / 1000}`,
+    end: `${period.to / 1000}`,
+    step: `${step}`,
+    limit: `${MAX_SERIES}`,
+  };
+  return parseResult(await getOrPost<QueryResponse>("/api/v1/query_range", parameters, signal), period, step);
+}
+
+function parseResult({ data, warnings = [] }: QueryResponse, period: TimeRange, step: number): QueryResult {
   const isPlain = data.resultType === "scalar" || data.resultType === "string";
-  const all = isPlain ? [{ metric: {}, value: data.result as unknown as Sample, values: undefined }] : data.result;
-  const series = all.map(({ metric, values, value }) => ({
+  const all: ResponseSeries[] = isPlain ? [{ metric: {}, value: data.result as unknown as Sample }] : data.result;
+  const series = all.map(({ metric, values, value, histograms, histogram }) => ({
     labels: metric,
     points: (values ?? (value ? [value] : [])).map(([at, text]): [number, number] => [at, Number(text)]),
+    histograms: (histograms ?? (histogram && [histogram]))?.map(parseHistogram),
   }));
   return { series, step, period, warnings };
 }
@@ -109,14 +173,25 @@ export async function labelValues(
   return data.flatMap((labels) => labels[label] ?? []);
 }
 
-/** Builds legend names from a template such as `{{name}}`, or else from the labels that differ between the series. */
-export function legendNames(all: Series[], pattern = ""): string[] {
+/**
+ * Builds legend names from a template such as `{{name}}`, or else from the labels that differ between the series.
+ * `nameOf` returns the display name of a resource.
+ */
+export function legendNames(all: Series[], pattern = "", nameOf = (id: string) => id): string[] {
   const differs = (key: string) => all.some((other) => other.labels[key] !== all[0]?.labels[key]);
-  const areResources = new Set(all.map((one) => one.labels.resource_id)).size === all.length;
+  const ids = [...new Set(all.map((one) => one.labels.resource_id))];
+  const resourceName = (id: string) => {
+    const isAmbiguous = ids.some((other) => other && other !== id && nameOf(other) === nameOf(id));
+    return isAmbiguous ? `${nameOf(id)} (${id})` : nameOf(id);
+  };
+  const describe = ([key, value]: [string, string]) => {
+    if (key === "resource_id") return resourceName(value);
+    return key === "__name__" ? value : `${key}=${value}`;
+  };
   return all.map(({ labels }) => {
     if (pattern) return pattern.replace(/\{\{\s*([\w.]+)\s*\}\}/g, (_, key) => labels[key] ?? "");
-    if (areResources && labels.resource_id) return labels.resource_id;
+    if (ids.length === all.length && labels.resource_id) return resourceName(labels.resource_id);
     const pairs = Object.entries(labels).filter(([key]) => all.length === 1 || differs(key));
-    return pairs.map(([key, value]) => (key === "__name__" ? value : `${key}=${value}`)).join(", ") || "value";
+    return pairs.map(describe).join(", ") || "value";
   });
 }

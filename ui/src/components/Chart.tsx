@@ -1,6 +1,5 @@
 import { useEffect, useEffectEvent, useMemo, useRef, useState } from "react";
-import Plot from "uplot";
-import "uplot/dist/uPlot.min.css";
+import type Plot from "uplot";
 import type { TimeRange } from "../api/promql";
 import { HEALTH_STATUSES } from "../api/types";
 import { count, formatTimestamp, formatValue, number } from "../base/format";
@@ -8,6 +7,7 @@ import { useStore } from "../base/store";
 import { colourScheme } from "../base/theme";
 import { alignLines, type Line } from "./lines";
 import { bandSpans, drawOverlay, OVERLAY_COLOURS, type Overlay } from "./overlay";
+import { mountPlot, plotAxes, resolveColour, zoomToSelection } from "./plot";
 
 /** Series palette. It avoids the health colours, which are reserved for series named after a health status. */
 const COLOURS = ["#2f7ed8", "#d9730d", "#0f9bb3", "#c2509b", "#7c8a1e", "#7b6fe0", "#a8714f", "#7d8794"];
@@ -15,34 +15,31 @@ const MAX_LEGEND_ENTRIES = 12;
 const colour = (name: string, index: number) =>
   HEALTH_STATUSES.some((health) => health === name) ? `var(--${name})` : (COLOURS[index % COLOURS.length] ?? "");
 
+/** Threshold lines by health status. */
+export type Limits = { WARNING?: number | null; CRITICAL?: number | null };
+
 interface Props {
   title: string;
   lines: Line[];
   period: TimeRange;
   unit?: string;
   height?: number;
-  /** Threshold lines by health status. */
-  limits?: { WARNING?: number | null; CRITICAL?: number | null };
+  limits?: Limits;
   overlay?: Overlay;
   zoom?: (period: TimeRange) => void;
 }
 
-const two = (value: number) => String(value).padStart(2, "0");
-
-function tick(seconds: number, step: number): string {
-  const date = new Date(seconds * 1000);
-  const time = `${two(date.getHours())}:${two(date.getMinutes())}`;
-  if (step < 60) return `${time}:${two(date.getSeconds())}`;
-  return step >= 86_400 || time === "00:00"
-    ? date.toLocaleDateString("en-GB", { day: "numeric", month: "short" })
-    : time;
+function LimitLegend({ limits = {}, unit }: { limits?: Limits; unit: string }) {
+  const levels = Object.entries(limits).filter(([, level]) => typeof level === "number");
+  return levels.map(([health, level]) => (
+    <span key={health} className="muted">
+      <i style={{ borderTop: `2px dashed var(--${health})` }} />
+      {levels.length > 1 ? health.toLowerCase() : "threshold"} {formatValue(level, unit)}
+    </span>
+  ));
 }
 
-/** Omits tick labels that the right edge would clip. */
-const times: Plot.Axis.Values = (plot, all, _, __, step) =>
-  all.map((at) => (plot.valToPos(at, "x") > plot.bbox.width / devicePixelRatio - 24 ? "" : tick(at, step)));
-
-function OverlayLegend({ bands, forecast, markers }: Overlay) {
+function OverlayLegend({ bands, forecast, markers, firing }: Overlay) {
   const entry = (className: string, background: string, text: string) => (
     <span className="muted">
       <i className={className} style={{ background }} />
@@ -51,6 +48,7 @@ function OverlayLegend({ bands, forecast, markers }: Overlay) {
   );
   return (
     <>
+      {!!firing?.length && entry("area", OVERLAY_COLOURS.firing, "firing")}
       {!!bands?.length && entry("area", OVERLAY_COLOURS.bands, "usual range")}
       {!!forecast?.length && entry("area", OVERLAY_COLOURS.forecast, "80 % interval")}
       {!!markers?.length && entry("marker", OVERLAY_COLOURS.markers, count(markers.length, "anomaly", "anomalies"))}
@@ -77,18 +75,10 @@ export function Chart({ title, lines, period, unit = "", height = 180, limits, o
   useEffect(() => {
     const element = place.current;
     if (!element) return;
-    const paint = (css: string) => {
-      element.style.color = css;
-      return getComputedStyle(element).color;
-    };
+    const paint = (css: string) => resolveColour(element, css);
     const thresholdColours: Record<string, string> = {
       WARNING: paint("var(--WARNING)"),
       CRITICAL: paint("var(--CRITICAL)"),
-    };
-    const axis = {
-      stroke: paint("var(--muted)"),
-      grid: { stroke: paint("var(--line)"), width: 1 },
-      ticks: { show: false },
     };
     const levels = () => present().limits.flatMap(([, level]) => level ?? []);
     const timeAxis = (): [number, number] => {
@@ -107,18 +97,8 @@ export function Chart({ title, lines, period, unit = "", height = 180, limits, o
         for (let x = 0; x < bbox.width - 6; x += 10) ctx.fillRect(bbox.left + x, y, 6, 1.5 * devicePixelRatio);
       }
     };
-    const zoomIn = (self: Plot) => {
-      const { left, width } = self.select;
-      const [from = 0, to = 0] = [left, left + width].map((x) => self.posToVal(x, "x") * 1000);
-      if (width > 8 && to - from > 5000) present().zoom?.({ from, to });
-      self.setSelect({ left: 0, top: 0, width: 0, height: 0 }, false);
-    };
-    const options: Plot.Options = {
-      width: element.clientWidth,
+    const options: Omit<Plot.Options, "width"> = {
       height,
-      padding: [8, 0, 0, 0],
-      legend: { show: false },
-      cursor: { y: false, drag: { setScale: false } },
       scales: {
         x: { range: timeAxis },
         y: {
@@ -128,26 +108,18 @@ export function Chart({ title, lines, period, unit = "", height = 180, limits, o
           },
         },
       },
-      axes: [
-        { ...axis, size: 26, space: 70, values: times },
-        { ...axis, size: 72, values: (_, all) => all.map((value) => formatValue(value, unit)) },
-      ],
+      axes: plotAxes(element, { values: (_, all) => all.map((value) => formatValue(value, unit)) }),
       series: [{}, ...colours.split(" ").map((css) => ({ stroke: paint(css), width: 1.5, points: { size: 3 } }))],
       hooks: {
         drawAxes: [(self) => drawOverlay(self, present().overlay)],
         draw: [drawLimits],
-        setSelect: [zoomIn],
+        setSelect: [(self) => zoomToSelection(self, present().zoom)],
         setCursor: [({ cursor }) => setHovered(cursor.idx ?? null)],
       },
     };
-    const instance = new Plot(options, data, element);
-    const resized = new ResizeObserver(() => instance.setSize({ width: element.clientWidth, height }));
-    resized.observe(element);
+    const instance = mountPlot(element, options, data);
     plot.current = instance;
-    return () => {
-      resized.disconnect();
-      instance.destroy();
-    };
+    return () => instance.destroy();
   }, [colours, height, unit, scheme]);
 
   // biome-ignore lint/correctness/useExhaustiveDependencies: the plot reads the time range, thresholds and overlay on redraw
@@ -173,6 +145,7 @@ export function Chart({ title, lines, period, unit = "", height = 180, limits, o
           </span>
         ))}
         {amount > MAX_LEGEND_ENTRIES && <span className="muted">and {number(amount - MAX_LEGEND_ENTRIES)} more</span>}
+        <LimitLegend limits={limits} unit={unit} />
         <OverlayLegend {...overlay} />
       </figcaption>
     </figure>

@@ -3,20 +3,31 @@
 import { useMemo } from "react";
 import { legendNames, MAX_SERIES, type QueryResult } from "../api/promql";
 import { formatValue } from "../base/format";
-import { Chart } from "./Chart";
+import { Chart, type Limits } from "./Chart";
 import { ResourceLink } from "./health";
 import { Hint, Table } from "./layout";
 import { forecastLine, type Overlay } from "./overlay";
+import { useResourceNames } from "./ResourceName";
 import { useTimeRange } from "./timeRange";
 
 /** Query results, each with its legend template. */
 export type Results = (QueryResult & { legend?: string })[];
 
-export function namedSeries(results: Results) {
+function namedSeries(results: Results, nameOf?: (id: string) => string) {
   return results.flatMap(({ series, legend, step }) => {
-    const all = legendNames(series, legend);
+    const all = legendNames(series, legend, nameOf);
     return series.map((one, index) => ({ ...one, name: all[index] ?? "", maxGap: 1.5 * step }));
   });
+}
+
+/** Returns the series with their legends, in which resources have their display names. */
+export function useNamedSeries(results: Results) {
+  const ids = useMemo(
+    () => results.flatMap(({ series }) => series.flatMap(({ labels }) => labels.resource_id ?? [])),
+    [results],
+  );
+  const nameOf = useResourceNames(ids);
+  return useMemo(() => namedSeries(results, nameOf), [results, nameOf]);
 }
 
 export function QueryWarnings({ results }: { results: Results }) {
@@ -29,27 +40,31 @@ export function QueryWarnings({ results }: { results: Results }) {
   return all.length > 0 && <Hint>{all.join(" ")}</Hint>;
 }
 
-export function ResultChart({
-  title,
-  results,
-  unit,
-  height,
-  overlay,
-}: {
+interface ChartProps {
   title: string;
   results: Results;
   unit?: string;
   height?: number;
+  limits?: Limits;
   overlay?: Overlay;
-}) {
+  /** Dragging changes the page's time range. Turn it off for a chart with a period of its own. */
+  canZoom?: boolean;
+}
+
+export function ResultChart({ results, canZoom = true, ...chart }: ChartProps) {
+  const { overlay } = chart;
   const time = useTimeRange();
-  const lines = useMemo(() => [...namedSeries(results), ...forecastLine(overlay)], [results, overlay]);
+  const series = useNamedSeries(results);
+  const lines = useMemo(() => [...series, ...forecastLine(overlay)], [series, overlay]);
   if (!results[0] || lines.length === 0) return <p className="muted empty">No data in this time range.</p>;
-  return <Chart {...{ title, lines, unit, height, overlay }} period={results[0].period} zoom={time.setAbsolute} />;
+  if (series.some(({ histograms }) => histograms) && series.every(({ points }) => points.length === 0)) {
+    return <p className="muted empty">This is a native histogram. Show it as a heatmap, or use histogram_quantile.</p>;
+  }
+  return <Chart {...chart} lines={lines} period={results[0].period} zoom={canZoom ? time.setAbsolute : undefined} />;
 }
 
 export function LastValues({ results, unit }: { results: Results; unit?: string }) {
-  const rows = namedSeries(results).map((one, index) => ({ ...one, index, value: one.points.at(-1)?.[1] }));
+  const rows = useNamedSeries(results).map((one, index) => ({ ...one, index, value: one.points.at(-1)?.[1] }));
   return (
     <Table
       rows={rows.sort((a, b) => (b.value ?? 0) - (a.value ?? 0))}
@@ -59,7 +74,8 @@ export function LastValues({ results, unit }: { results: Results; unit?: string 
         {
           name: "Series",
           kind: "wide",
-          cell: ({ name, labels }) => (name === labels.resource_id ? <ResourceLink id={name} /> : name),
+          cell: ({ name, labels }) =>
+            labels.resource_id ? <ResourceLink id={labels.resource_id} name={name} /> : name,
         },
         { name: "Value", kind: "number", cell: ({ value }) => formatValue(value, unit) },
       ]}

@@ -1,6 +1,7 @@
-// The results of the analysis that a chart draws behind its lines.
+// The firing periods and results of the analysis that a chart draws behind its lines.
 
 import type Plot from "uplot";
+import type { TimeRange } from "../api/promql";
 import type { Band } from "../api/schemas";
 import type { Line } from "./lines";
 
@@ -11,9 +12,11 @@ export interface Overlay {
   forecast?: Band[];
   /** Times of anomalies, in Unix seconds. */
   markers?: number[];
+  /** Periods in which an alert fired, in Unix milliseconds. They may overlap. */
+  firing?: TimeRange[];
 }
 
-export const OVERLAY_COLOURS = { bands: "#2f7ed833", forecast: "#d9730d2e", markers: "#c2509b" };
+export const OVERLAY_COLOURS = { bands: "#2f7ed833", forecast: "#d9730d2e", markers: "#c2509b", firing: "#fa42342e" };
 /** A band applies until the next one, for at most this many seconds. */
 const MAX_BAND_SECONDS = 3600;
 
@@ -34,7 +37,7 @@ export function forecastLine({ forecast = [] }: Overlay = {}): Line[] {
 
 export function drawOverlay(
   { ctx, bbox, scales, valToPos }: Plot,
-  { bands = [], forecast = [], markers = [] }: Overlay,
+  { bands = [], forecast = [], markers = [], firing = [] }: Overlay,
 ) {
   const x = (time: number) => Math.round(valToPos(time, "x", true));
   const y = (value: number) => valToPos(value, "y", true);
@@ -42,6 +45,15 @@ export function drawOverlay(
   ctx.beginPath();
   ctx.rect(bbox.left, bbox.top, bbox.width, bbox.height);
   ctx.clip();
+  // One path, so that overlapping periods are no darker. A minimum width keeps a minute visible in a week.
+  ctx.fillStyle = OVERLAY_COLOURS.firing;
+  ctx.beginPath();
+  for (const { from, to } of firing) {
+    const right = Math.min(x(to / 1000), bbox.left + bbox.width);
+    const width = right - x(from / 1000);
+    if (width >= 0) ctx.rect(right, bbox.top, -Math.max(width, 3 * devicePixelRatio), bbox.height);
+  }
+  ctx.fill();
   ctx.fillStyle = OVERLAY_COLOURS.bands;
   const bandsEnd = forecast[0]?.time ?? scales.x?.max ?? 0;
   for (const { time, end, lower, upper } of bandSpans(bands, scales.x?.min ?? 0, bandsEnd))

@@ -2,9 +2,9 @@
 
 import type { TimeRange } from "../api/promql";
 import { now } from "../base/clock";
-import { formatTimestamp, parseDuration } from "../base/format";
+import { parseDuration } from "../base/format";
 import { type QueryParams, useQueryParams } from "../base/url";
-import { Select } from "./layout";
+import { formatRange, RangeSelect } from "./RangeSelect";
 import { showToast } from "./toasts";
 
 const TIME_RANGES = {
@@ -52,7 +52,6 @@ export function useTimeRange(initial = "1h"): TimeSelection {
 
 export function TimeRangePicker({ initial = "1h" }: { initial?: string }) {
   const [[parameters, change], time] = [useQueryParams(), useTimeRange(initial)];
-  const { from, to } = time.period();
   const share = async () => {
     time.setAbsolute(time.period());
     try {
@@ -64,11 +63,12 @@ export function TimeRangePicker({ initial = "1h" }: { initial?: string }) {
   };
   return (
     <>
-      <Select
-        label="Time range"
-        value={time.isAbsolute ? `${formatTimestamp(from)} – ${formatTimestamp(to)}` : (parameters.get("t") ?? initial)}
-        options={TIME_RANGES}
-        onChange={(t) => change({ t, from: null, to: null }, true)}
+      <RangeSelect
+        value={time.isAbsolute ? formatRange(time.period()) : (parameters.get("t") ?? initial)}
+        presets={TIME_RANGES}
+        onPreset={(t) => change({ t, from: null, to: null }, true)}
+        period={time.period()}
+        onCustom={time.setAbsolute}
       />
       <button type="button" onClick={share}>
         Share

@@ -1,0 +1,98 @@
+// CodeMirror with Prometheus's PromQL extension.
+//
+// Invariant: the editor is in a shadow root. There CodeMirror uses constructed style sheets instead of a <style>
+// element, which the Content Security Policy forbids.
+
+import {
+  acceptCompletion,
+  autocompletion,
+  closeBrackets,
+  closeBracketsKeymap,
+  closeCompletion,
+} from "@codemirror/autocomplete";
+import { history, historyKeymap, insertNewlineAndIndent, standardKeymap } from "@codemirror/commands";
+import { bracketMatching } from "@codemirror/language";
+import { nextDiagnostic } from "@codemirror/lint";
+import { Transaction } from "@codemirror/state";
+import { EditorView, keymap, placeholder } from "@codemirror/view";
+import { flushSync } from "react-dom";
+import { promqlLanguage } from "./language";
+import { theme } from "./theme";
+
+export interface EditorOptions {
+  label: string;
+  required: boolean;
+  value: string;
+  change: (value: string) => void;
+  /** Handles Enter. Returns false to start a new line instead. */
+  run: (value: string) => boolean;
+}
+
+export interface Editor {
+  /** Replaces the text without reporting a change. */
+  setValue: (value: string) => void;
+  focus: () => void;
+  destroy: () => void;
+}
+
+/** Outside of the shadow root, typing `/` would look like a single-key shortcut. */
+const hideTypingFromPage = EditorView.domEventObservers({
+  keydown(event) {
+    if (event.key.length === 1 && !event.ctrlKey && !event.metaKey) event.stopPropagation();
+  },
+});
+
+export function createEditor(host: HTMLElement, { label, required, value, change, run }: EditorOptions): Editor {
+  const root = host.shadowRoot ?? host.attachShadow({ mode: "open" });
+  const language = promqlLanguage();
+  const submit = (target: EditorView): boolean => {
+    closeCompletion(target);
+    return run(target.state.doc.toString());
+  };
+  const view = new EditorView({
+    root,
+    parent: root,
+    doc: value,
+    extensions: [
+      language.asExtension(),
+      theme,
+      history(),
+      bracketMatching(),
+      closeBrackets(),
+      // Nothing is preselected, so that Enter runs `up` instead of completing it to `uptime_seconds`.
+      autocompletion({ icons: false, selectOnOpen: false }),
+      placeholder("Type a metric or function name"),
+      hideTypingFromPage,
+      // Tab and Escape are handled only while suggestions are open. Otherwise they leave the field or the dialog.
+      keymap.of([
+        { key: "Enter", run: submit, shift: insertNewlineAndIndent },
+        { key: "Tab", run: acceptCompletion },
+        { key: "F8", run: nextDiagnostic },
+        ...closeBracketsKeymap,
+        ...standardKeymap,
+        ...historyKeymap,
+      ]),
+      EditorView.lineWrapping,
+      EditorView.contentAttributes.of({ "aria-label": label, "aria-required": `${required}`, tabindex: "0" }),
+      EditorView.updateListener.of(({ transactions, state }) => {
+        const isEdited = transactions.some((one) => one.docChanged && !one.annotation(Transaction.remote));
+        // React would otherwise render later, and could pass an older text back to `setValue`.
+        if (isEdited) flushSync(() => change(state.doc.toString()));
+      }),
+    ],
+  });
+  return {
+    setValue(text) {
+      if (text === view.state.doc.toString()) return;
+      view.dispatch({
+        changes: { from: 0, to: view.state.doc.length, insert: text },
+        annotations: Transaction.remote.of(true),
+      });
+    },
+    focus: () => view.focus(),
+    destroy() {
+      view.destroy();
+      language.destroy();
+    },
+  };
+}
