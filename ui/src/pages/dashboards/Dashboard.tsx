@@ -1,90 +1,96 @@
+import { Plus } from "lucide-react";
 import { useMemo, useState } from "react";
 import { useLocation } from "wouter";
-import { ApiError, send, withTimeout, write } from "../../api/client";
+import { write } from "../../api/client";
 import { usePermissions } from "../../api/session";
 import { useQuery } from "../../api/useQuery";
 import { download } from "../../base/download";
-import { persistedStore, useStore } from "../../base/store";
-import { Heading, Hint, QueryView, Warning } from "../../components/layout";
+import { useStore } from "../../base/store";
+import { FieldRow, TextField } from "../../components/fields";
+import { Empty, Heading, Hint, QueryView, Warning } from "../../components/layout";
+import { Menu } from "../../components/Menu";
 import { TimeRangePicker } from "../../components/timeRange";
 import { runAction } from "../../components/toasts";
 import { type DashboardModel, type Panel, pathOf, save, UNSAVED_ETAG } from "./model";
 import { PanelDialog } from "./PanelDialog";
 import { Panels } from "./Panels";
+import { draftOf, drafts, etagOf, readDashboard, storeDraft, type Version } from "./storage";
 import { TEMPLATES } from "./templates";
 import { VariableBar } from "./VariableBar";
 import { scopeOf } from "./variables";
 
-interface Version {
-  board: DashboardModel;
-  tag: string;
-  /** The file that owns the dashboard, which makes it read-only. */
-  declaredIn?: string | null;
-}
-
-/** Unsaved edits by path, as JSON. They survive navigation and the redirect that renews an SSO session. */
-const drafts = persistedStore("drafts", "{}", "sessionStorage");
 const NEW_PANEL: Panel = { title: "", kind: "line", width: 6, queries: [] };
-/** Strips the `W/` prefix that compressing proxies add to the ETag. */
-const etagOf = (response: Response) => response.headers.get("etag")?.replace("W/", "") ?? UNSAVED_ETAG;
-
-async function read(name: string, signal: AbortSignal): Promise<Version> {
-  try {
-    const response = await send(pathOf(name), { signal: withTimeout(signal) });
-    // The response also has the name and version, which must not reach a save or an exported file.
-    const { title, panels, variables, scope, declared_in } = await response.json();
-    return {
-      board: { title, panels, variables, scope: scope || undefined },
-      tag: etagOf(response),
-      declaredIn: declared_in,
-    };
-  } catch (error) {
-    const template = Object.hasOwn(TEMPLATES, name) ? TEMPLATES[name] : undefined;
-    if (!template || !(error instanceof ApiError) || error.status !== 404) throw error;
-    return { board: { title: template.title, panels: template.panels }, tag: UNSAVED_ETAG };
-  }
-}
 
 function exportBoard(name: string, { scope, ...board }: DashboardModel): void {
   download(`${name}.json`, JSON.stringify(board, null, 2), "application/json");
 }
 
-function DashboardEditor({ board, change }: { board: DashboardModel; change: (board: DashboardModel) => void }) {
-  const [open, setOpen] = useState<number>();
+function NoPanels({ add }: { add?: () => void }) {
+  const button = add && (
+    <button type="button" className="primary" onClick={add}>
+      <Plus /> Add panel
+    </button>
+  );
+  return (
+    <div className="card">
+      <Empty title="No panels yet" action={button}>
+        A panel shows a query as a chart, a heatmap, a number or a table.
+      </Empty>
+    </div>
+  );
+}
+
+interface EditorProps {
+  board: DashboardModel;
+  change: (board: DashboardModel) => void;
+  /** The index of the panel whose form is open. One past the last adds a panel. */
+  open?: number;
+  setOpen: (index?: number) => void;
+}
+
+function DashboardEditor({ board, change, open, setOpen }: EditorProps) {
   const { panels } = board;
   const set = (changed: Panel[]) => change({ ...board, panels: changed });
   const move = (from: number, to: number) =>
     set(panels.toSpliced(from, 1).toSpliced(Math.max(0, to), 0, panels[from] ?? NEW_PANEL));
-  const tools = (index: number) =>
-    Object.entries({
-      "Move up": () => move(index, index - 1),
-      "Move down": () => move(index, index + 1),
-      Edit: () => setOpen(index),
-      Remove: () => set(panels.toSpliced(index, 1)),
-    }).map(([name, onClick]) => (
-      <button key={name} type="button" className="plain" onClick={onClick}>
-        {name}
-      </button>
-    ));
+  const tools = (index: number) => {
+    const subject = `panel ${panels[index]?.title || index + 1}`;
+    const items = [
+      index > 0 && { name: "Move up", select: () => move(index, index - 1) },
+      index < panels.length - 1 && { name: "Move down", select: () => move(index, index + 1) },
+      { name: "Remove", select: () => set(panels.toSpliced(index, 1)) },
+    ];
+    return (
+      <>
+        <button type="button" aria-label={`Edit ${subject}`} onClick={() => setOpen(index)}>
+          Edit
+        </button>
+        <Menu label={`More actions for ${subject}`} items={items} />
+      </>
+    );
+  };
   return (
     <>
-      <div className="tools">
-        <input
-          aria-label="Title"
+      <FieldRow>
+        <TextField
+          label="Dashboard title"
           value={board.title}
           maxLength={200}
           onChange={({ target }) => change({ ...board, title: target.value })}
         />
         <button type="button" onClick={() => setOpen(panels.length)}>
-          Add panel…
+          <Plus /> Add panel
         </button>
-      </div>
+      </FieldRow>
+      {panels.length === 0 && <NoPanels />}
       <VariableBar variables={board.variables ?? []}>
         {(variables) => (
           <>
             <Panels panels={panels} variables={variables} tools={tools} />
             {open !== undefined && (
               <PanelDialog
+                title={panels[open] ? "Edit panel" : "Add panel"}
+                action="Apply"
                 panel={panels[open] ?? NEW_PANEL}
                 scope={scopeOf(variables)}
                 onApply={(panel) => set(panels.toSpliced(open, 1, panel))}
@@ -99,16 +105,14 @@ function DashboardEditor({ board, change }: { board: DashboardModel; change: (bo
 }
 
 export default function Dashboard({ name }: { name: string }) {
-  const query = useQuery(pathOf(name), 60, { load: (signal) => read(name, signal) });
-  const [{ canWrite, canWriteAll }, [, navigate], draftsJson, saved] = [
-    usePermissions(),
-    useLocation(),
-    useStore(drafts),
-    query.data,
-  ];
-  const draft: Version | undefined = useMemo(() => JSON.parse(draftsJson)[pathOf(name)], [draftsJson, name]);
-  const setDraft = (version?: Version) =>
-    drafts.set(JSON.stringify({ ...JSON.parse(drafts.get()), [pathOf(name)]: version }));
+  const query = useQuery(pathOf(name), 60, { load: (signal) => readDashboard(name, signal) });
+  const { canWrite, canWriteAll } = usePermissions();
+  const [, navigate] = useLocation();
+  const [openPanel, setOpenPanel] = useState<number>();
+  const saved = query.data;
+  const draftsJson = useStore(drafts);
+  const draft = useMemo(() => draftOf(name, draftsJson), [draftsJson, name]);
+  const setDraft = (version?: Version) => storeDraft(name, version);
   const declaredIn = saved?.declaredIn;
   const hasConflict = draft && saved && !declaredIn && draft.tag !== saved.tag;
   const isTemplate = Object.hasOwn(TEMPLATES, name);
@@ -116,7 +120,7 @@ export default function Dashboard({ name }: { name: string }) {
   const canChange = isTemplate && !saved?.board.scope ? canWriteAll : canWrite;
   const saveDraft = async ({ board, tag }: Version) => {
     const response = await save(name, board, tag);
-    const since: Version | undefined = JSON.parse(drafts.get())[pathOf(name)];
+    const since = draftOf(name);
     // Edits made while the request was in flight remain a draft.
     const isSame = !since || JSON.stringify(since.board) === JSON.stringify(board);
     setDraft(isSame ? undefined : { board: since.board, tag: etagOf(response) });
@@ -130,6 +134,10 @@ export default function Dashboard({ name }: { name: string }) {
       text: isTemplate ? "Dashboard reset to its template." : "Dashboard deleted.",
       undo: () => save(name, board, UNSAVED_ETAG),
     };
+  };
+  const addFirstPanel = () => {
+    setDraft(saved);
+    setOpenPanel(0);
   };
   const buttons: [string, unknown, () => void][] = [
     ["Export", saved, () => saved && exportBoard(name, (draft ?? saved).board)],
@@ -167,14 +175,23 @@ export default function Dashboard({ name }: { name: string }) {
         </Warning>
       )}
       {draft ? (
-        <DashboardEditor board={draft.board} change={(board) => setDraft({ ...draft, board })} />
+        <DashboardEditor
+          open={openPanel}
+          setOpen={setOpenPanel}
+          board={draft.board}
+          change={(board) => setDraft({ ...draft, board })}
+        />
       ) : (
         <QueryView query={query}>
-          {({ board }) => (
-            <VariableBar variables={board.variables ?? []}>
-              {(variables) => <Panels panels={board.panels} variables={variables} />}
-            </VariableBar>
-          )}
+          {({ board }) =>
+            board.panels.length === 0 ? (
+              <NoPanels add={canChange && !declaredIn ? addFirstPanel : undefined} />
+            ) : (
+              <VariableBar variables={board.variables ?? []}>
+                {(variables) => <Panels panels={board.panels} variables={variables} />}
+              </VariableBar>
+            )
+          }
         </QueryView>
       )}
     </>

@@ -1,16 +1,19 @@
+import { Plus } from "lucide-react";
 import { useState } from "react";
 import { Link, useLocation } from "wouter";
 import { errorMessage } from "../../api/client";
-import { type Ownership, withScope } from "../../api/objects";
 import type { ListedDashboard } from "../../api/schemas";
 import { usePermissions } from "../../api/session";
 import { useQuery } from "../../api/useQuery";
 import { count } from "../../base/format";
 import { encodeSegment } from "../../base/url";
-import { Dialog, Heading, Hint, QueryView, Warning } from "../../components/layout";
+import { TextField } from "../../components/fields";
+import { Dialog, Empty, Heading, Hint, QueryView, Warning } from "../../components/layout";
+import { Owner } from "../../components/objects/Owner";
 import { Form } from "../../components/toasts";
 import { decodeText, importDashboard } from "./grafana";
-import { type DashboardModel, save, UNSAVED_ETAG, uniqueSlug } from "./model";
+import type { DashboardModel } from "./model";
+import { createDashboard } from "./storage";
 import { TEMPLATES } from "./templates";
 
 const MAX_FILE_SIZE = 5 * 1024 * 1024;
@@ -29,10 +32,13 @@ function Import({ create }: { create: (board: DashboardModel) => Promise<void> }
     read.board ? create(read.board) : Promise.reject(new Error("Select a valid dashboard JSON file."));
   return (
     <Form action="Import" submit={submit}>
-      <label>
-        Dashboard JSON file (exported from Grafana or Bellwether)
-        <input type="file" accept=".json,application/json" onChange={({ target }) => choose(target.files?.[0])} />
-      </label>
+      <TextField
+        label="Dashboard JSON file"
+        hint="Exported from Grafana or Bellwether."
+        type="file"
+        accept=".json,application/json"
+        onChange={({ target }) => choose(target.files?.[0])}
+      />
       {read.failure && <Warning>{read.failure}</Warning>}
       {read.board && (
         <p role="status">{`“${read.board.title}” has ${count(read.board.panels.filter(({ kind }) => kind !== "row").length, "panel")}.`}</p>
@@ -44,47 +50,55 @@ function Import({ create }: { create: (board: DashboardModel) => Promise<void> }
   );
 }
 
-function Tile({ name, title, about }: { name: string; title: string; about?: string }) {
+function Tile({ name, title, about, saved }: { name: string; title: string; about?: string; saved?: ListedDashboard }) {
   return (
     <Link href={`/dashboards/${encodeSegment(name)}`} className="card">
       <b>{title || name}</b>
       {about && <span className="muted">{about}</span>}
+      {saved && <Owner object={saved} />}
     </Link>
   );
 }
 
-const readOnlyNote = ({ declared_in }: Ownership) => (declared_in ? "Read-only: the configuration owns it" : undefined);
-
 export default function Dashboards() {
-  const query = useQuery<(ListedDashboard & Ownership)[]>("/api/v1/dashboards", 30);
-  const [{ caller, canWrite }, [, navigate], [open, setOpen]] = [
-    usePermissions(),
-    useLocation(),
-    useState<"new" | "import">(),
-  ];
-  const create = async (board: DashboardModel) => {
-    // The selector avoids the names of other teams' dashboards, which are not listed.
-    const name = uniqueSlug(`${caller?.selector} ${board.title}`, [
-      ...Object.keys(TEMPLATES),
-      ...(query.data ?? []).map((one) => one.name),
-    ]);
-    await save(name, board, UNSAVED_ETAG);
-    navigate(`/dashboards/${name}`);
-  };
+  const query = useQuery<ListedDashboard[]>("/api/v1/dashboards", 30);
+  const { caller, canWrite } = usePermissions();
+  const [, navigate] = useLocation();
+  const [open, setOpen] = useState<"new" | "import">();
+  const own = query.data?.filter(({ name }) => !Object.hasOwn(TEMPLATES, name)) ?? [];
+  const create = async (board: DashboardModel) =>
+    navigate(`/dashboards/${await createDashboard(board, caller?.selector)}`);
+  const buttons = canWrite && (
+    <>
+      <button type="button" onClick={() => setOpen("import")}>
+        Import dashboard
+      </button>
+      <button type="button" className="primary" onClick={() => setOpen("new")}>
+        <Plus /> Add dashboard
+      </button>
+    </>
+  );
   return (
     <>
-      <Heading title="Dashboards">
-        {canWrite && (
-          <>
-            <button type="button" onClick={() => setOpen("import")}>
-              Import…
-            </button>
-            <button type="button" className="primary" onClick={() => setOpen("new")}>
-              New…
-            </button>
-          </>
-        )}
-      </Heading>
+      <Heading title="Dashboards">{own.length > 0 && buttons}</Heading>
+      <QueryView query={query}>
+        {() =>
+          own.length === 0 ? (
+            <div className="card">
+              <Empty title="No custom dashboards yet" action={buttons}>
+                Put the charts that your team needs on one page, or import a dashboard from Grafana.
+              </Empty>
+            </div>
+          ) : (
+            <div className="card-grid">
+              {own.map((saved) => (
+                <Tile key={saved.name} name={saved.name} title={saved.title} saved={saved} />
+              ))}
+            </div>
+          )
+        }
+      </QueryView>
+      <h2>Built-in dashboards</h2>
       <div className="card-grid">
         {Object.entries(TEMPLATES).map(([name, { title, about }]) => {
           const saved = query.data?.find((one) => one.name === name);
@@ -93,35 +107,19 @@ export default function Dashboards() {
               key={name}
               name={name}
               title={saved?.title ?? title}
-              about={saved ? withScope(readOnlyNote(saved) ?? "Modified template", saved) : about}
+              about={saved ? "Modified template" : about}
+              saved={saved}
             />
           );
         })}
       </div>
-      <h2>Custom dashboards</h2>
-      <QueryView query={query}>
-        {(all) => {
-          const own = all.filter(({ name }) => !Object.hasOwn(TEMPLATES, name));
-          if (own.length === 0) return <Hint>No custom dashboards yet. Create one, or import one from Grafana.</Hint>;
-          return (
-            <div className="card-grid">
-              {own.map((one) => (
-                <Tile key={one.name} {...one} about={withScope(readOnlyNote(one), one)} />
-              ))}
-            </div>
-          );
-        }}
-      </QueryView>
       {open && (
-        <Dialog title={open === "new" ? "New dashboard" : "Import dashboard"} close={() => setOpen(undefined)}>
+        <Dialog title={open === "new" ? "Add dashboard" : "Import dashboard"} close={() => setOpen(undefined)}>
           {open === "import" ? (
             <Import create={create} />
           ) : (
             <Form action="Create" submit={(field) => create({ title: field("title"), panels: [] })}>
-              <label>
-                Title
-                <input name="title" required maxLength={200} />
-              </label>
+              <TextField label="Title" name="title" required maxLength={200} />
             </Form>
           )}
         </Dialog>

@@ -1,12 +1,25 @@
-import { useState } from "react";
-import { evaluate } from "../../api/promql";
-import { Dialog, Select } from "../../components/layout";
-import { useTimeRange } from "../../components/timeRange";
-import { Form } from "../../components/toasts";
-import { interpolateQuery, type Scope } from "./interpolate";
-import type { Panel } from "./model";
+// The form of a panel, with a preview of the result.
 
-const KINDS = { line: "Time series", stat: "Stat", table: "Table", text: "Text", row: "Row" };
+import { type ReactNode, useState } from "react";
+import { evaluate } from "../../api/promql";
+import { useDebounced } from "../../base/useDebounced";
+import { FieldRow, SelectField, TextAreaField, TextField } from "../../components/fields";
+import { Dialog, Hint } from "../../components/layout";
+import { PromqlEditor } from "../../components/PromqlEditor";
+import { useTimeRange } from "../../components/timeRange";
+import { Form, type ReadField } from "../../components/toasts";
+import { interpolateQuery, type Scope } from "./interpolate";
+import { MAX_QUERIES, type Panel, type PanelQuery } from "./model";
+import { PanelData } from "./PanelView";
+
+const KINDS: Record<Panel["kind"], string> = {
+  line: "Time series",
+  heatmap: "Heatmap",
+  stat: "Stat",
+  table: "Table",
+  text: "Text",
+  row: "Row",
+};
 const WIDTHS = { 3: "1/4 width", 4: "1/3 width", 6: "1/2 width", 8: "2/3 width", 12: "Full width" };
 const UNITS = {
   "": "No unit",
@@ -18,93 +31,145 @@ const UNITS = {
   s: "Seconds",
   ops: "Per second",
 };
+/** Longer than the pause between two keys, because half a query is usually a syntax error. */
+const PREVIEW_DELAY = 600;
 
-export function PanelDialog({
-  panel,
-  scope,
-  onApply,
-  close,
-}: {
+function Preview({ panel, scope }: { panel: Panel; scope: Scope }) {
+  const queries: PanelQuery[] = JSON.parse(useDebounced(JSON.stringify(panel.queries), PREVIEW_DELAY));
+  return (
+    <section className="panel-preview" aria-label="Preview">
+      <h3>Preview</h3>
+      {queries.length > 0 ? (
+        <PanelData panel={{ ...panel, title: panel.title || "Untitled", queries }} scope={scope} canZoom={false} />
+      ) : (
+        <Hint>Enter a query to see its result.</Hint>
+      )}
+    </section>
+  );
+}
+
+function QueryFields({ panel, onChange }: { panel: Panel; onChange: (queries: PanelQuery[]) => void }) {
+  const queries: PanelQuery[] = panel.queries.length > 0 ? panel.queries : [{ expr: "" }];
+  const isHeatmap = panel.kind === "heatmap";
+  const fields = (query: PanelQuery, index: number) => {
+    const suffix = index > 0 ? ` ${index + 1}` : "";
+    return (
+      <div key={index} className="form-row panel-query">
+        <PromqlEditor
+          label={`PromQL${suffix}`}
+          value={query.expr}
+          onChange={(expr) => onChange(queries.with(index, { ...query, expr }))}
+          hint={isHeatmap && "A histogram, such as sum by (le) (rate(latency_seconds_bucket[$__rate_interval]))"}
+          required={index === 0}
+        />
+        {!isHeatmap && (
+          <TextField
+            label={`Legend${suffix}`}
+            placeholder="Automatic, or {{label}}"
+            maxLength={200}
+            value={query.legend ?? ""}
+            onChange={({ target }) => onChange(queries.with(index, { ...query, legend: target.value }))}
+          />
+        )}
+        {queries.length > 1 && (
+          <button
+            type="button"
+            aria-label={`Remove query ${index + 1}`}
+            onClick={() => onChange(queries.toSpliced(index, 1))}
+          >
+            Remove
+          </button>
+        )}
+      </div>
+    );
+  };
+  return (
+    <>
+      {queries.map(fields)}
+      {queries.length < MAX_QUERIES && (
+        <button type="button" className="plain" onClick={() => onChange([...queries, { expr: "" }])}>
+          Add query
+        </button>
+      )}
+    </>
+  );
+}
+
+interface Props {
+  title: string;
+  /** Label of the submit button. */
+  action: string;
   panel: Panel;
   scope: Scope;
-  onApply: (panel: Panel) => void;
+  onApply: (panel: Panel, field: ReadField) => void | Promise<void>;
   close: () => void;
-}) {
-  const [[shape, setShape], time] = [useState(panel), useTimeRange()];
-  const [amount, setAmount] = useState(Math.max(1, panel.queries.length));
-  const indexes = [...Array(amount).keys()];
-  const isText = shape.kind === "text";
-  const hasQueries = !isText && shape.kind !== "row";
-  const submit = async (field: (name: string) => string) => {
-    const queries = indexes
-      .map((n) => ({ expr: field(`expr${n}`), legend: field(`legend${n}`) }))
-      .filter(({ expr }) => expr);
+  /** Further fields, beside the title. */
+  children?: ReactNode;
+}
+
+export function PanelDialog({ title, action, panel, scope, onApply, close, children }: Props) {
+  const [draft, setDraft] = useState(panel);
+  const time = useTimeRange();
+  const change = (changes: Partial<Panel>) => setDraft((before) => ({ ...before, ...changes }));
+  const isText = draft.kind === "text";
+  const hasQueries = !isText && draft.kind !== "row";
+  const entered = draft.queries.map((query) => ({ ...query, expr: query.expr.trim() })).filter(({ expr }) => expr);
+  const queries = hasQueries ? entered : [];
+  const submit = async (field: ReadField) => {
+    if (hasQueries && queries.length === 0) throw new Error("Enter a PromQL query.");
     // Run the queries first, so that errors appear while the dialog is still open.
     await Promise.all(queries.map(({ expr }) => evaluate(interpolateQuery(expr, scope), time.period(), 1)));
-    onApply({ ...shape, title: field("title"), text: field("text"), queries });
+    await onApply({ ...draft, title: draft.title.trim(), text: isText ? draft.text : "", queries }, field);
     close();
   };
   return (
-    <Dialog title="Edit panel" close={close}>
-      <Form action="Apply" submit={submit}>
-        <label>
-          Title
-          <input name="title" defaultValue={panel.title} required maxLength={200} />
-        </label>
-        <div className="tools">
-          <Select
+    <Dialog title={title} close={close} wide>
+      <Form action={action} submit={submit}>
+        <FieldRow>
+          <TextField
+            label="Title"
+            value={draft.title}
+            onChange={({ target }) => change({ title: target.value })}
+            required
+            maxLength={200}
+          />
+          {children}
+        </FieldRow>
+        <FieldRow>
+          <SelectField
             label="Visualization"
-            value={shape.kind}
+            value={draft.kind}
             options={KINDS}
-            onChange={(kind) => setShape({ ...shape, kind: kind as Panel["kind"] })}
+            onChange={({ target }) => change({ kind: target.value as Panel["kind"] })}
           />
-          <Select
-            label="Width"
-            value={`${shape.width}`}
-            options={WIDTHS}
-            onChange={(width) => setShape({ ...shape, width: Number(width) })}
+          {hasQueries && (
+            <SelectField
+              label="Unit"
+              value={draft.unit ?? ""}
+              options={UNITS}
+              onChange={({ target }) => change({ unit: target.value })}
+            />
+          )}
+          {draft.kind !== "row" && (
+            <SelectField
+              label="Width"
+              value={draft.width}
+              options={WIDTHS}
+              onChange={({ target }) => change({ width: Number(target.value) })}
+            />
+          )}
+        </FieldRow>
+        {isText && (
+          <TextAreaField
+            label="Text"
+            rows={5}
+            maxLength={8000}
+            value={draft.text ?? ""}
+            onChange={({ target }) => change({ text: target.value })}
           />
-          <Select
-            label="Unit"
-            value={shape.unit ?? ""}
-            options={UNITS}
-            onChange={(unit) => setShape({ ...shape, unit })}
-          />
-        </div>
-        <fieldset className="form" hidden={!isText} disabled={!isText}>
-          <label>
-            Text
-            <textarea name="text" rows={5} defaultValue={panel.text} maxLength={8000} />
-          </label>
-        </fieldset>
-        <fieldset className="form" hidden={!hasQueries} disabled={!hasQueries}>
-          {indexes.map((n) => (
-            <div key={n} className="form">
-              <label>
-                PromQL{amount > 1 && ` ${n + 1}`}
-                <textarea
-                  name={`expr${n}`}
-                  rows={3}
-                  spellCheck={false}
-                  required={n === 0}
-                  defaultValue={panel.queries[n]?.expr}
-                />
-              </label>
-              <label>
-                Legend{amount > 1 && ` ${n + 1}`}
-                <input
-                  name={`legend${n}`}
-                  placeholder="{{name}}"
-                  maxLength={200}
-                  defaultValue={panel.queries[n]?.legend}
-                />
-              </label>
-            </div>
-          ))}
-          <button type="button" className="plain" onClick={() => setAmount(Math.min(20, amount + 1))}>
-            Add query
-          </button>
-        </fieldset>
+        )}
+        {hasQueries && <QueryFields panel={draft} onChange={(changed) => change({ queries: changed })} />}
+        {hasQueries && <Preview panel={{ ...draft, queries }} scope={scope} />}
       </Form>
     </Dialog>
   );

@@ -3,16 +3,28 @@ import { Link } from "wouter";
 import { evaluate } from "../../api/promql";
 import { useQuery } from "../../api/useQuery";
 import { formatValue } from "../../base/format";
-import { buildUrl } from "../../base/url";
+import { buildUrl, useQueryParams } from "../../base/url";
+import { ResultHeatmap } from "../../components/Heatmap";
 import { Card, QueryView } from "../../components/layout";
-import { LastValues, namedSeries, QueryWarnings, ResultChart, type Results } from "../../components/Result";
-import { useTimeRange } from "../../components/timeRange";
+import { LastValues, QueryWarnings, ResultChart, type Results } from "../../components/Result";
+import { timeParams, useTimeRange } from "../../components/timeRange";
 import { interpolateQuery, interpolateText, type Scope } from "./interpolate";
 import type { Panel } from "./model";
+import "../../styles/dashboards.css";
 
-function Visualization({ panel: { kind, title, unit }, results }: { panel: Panel; results: Results }) {
-  if (kind === "line") return <ResultChart title={title} results={results} unit={unit} />;
-  const all = namedSeries(results);
+/** The number of steps in a chart. The other kinds show only the latest value. */
+const POINTS: Partial<Record<Panel["kind"], number>> = { line: 240, heatmap: 120 };
+
+interface DataProps {
+  panel: Panel;
+  canZoom?: boolean;
+}
+
+function Visualization({ panel: { kind, title, unit }, ...chart }: DataProps & { results: Results }) {
+  if (kind === "line") return <ResultChart title={title} unit={unit} {...chart} />;
+  if (kind === "heatmap") return <ResultHeatmap title={title} unit={unit} {...chart} />;
+  const { results } = chart;
+  const all = results.flatMap(({ series }) => series);
   if (kind === "table" || all.length > 1)
     return (
       // biome-ignore lint/a11y/noNoninteractiveTabindex: a scrollable region must be focusable
@@ -41,31 +53,42 @@ function useNearViewport() {
   return [ref, wasSeen] as const;
 }
 
-export function PanelView({ panel, scope, tools }: { panel: Panel; scope: Scope; tools?: ReactNode }) {
-  const [time, { kind }, title] = [useTimeRange(), panel, interpolateText(panel.title, scope)];
+/** Runs a panel's queries, unless it is deferred, and shows the results. */
+export function PanelData({ panel, scope, canZoom, isDeferred }: DataProps & { scope: Scope; isDeferred?: boolean }) {
+  const time = useTimeRange();
+  const points = POINTS[panel.kind] ?? 1;
   const queries = panel.queries.map(({ expr, legend = "" }) => ({
     expr: interpolateQuery(expr, scope),
     legend: interpolateText(legend, scope),
   }));
-  const [ref, wasSeen] = useNearViewport();
   const load = (signal: AbortSignal): Promise<Results> => {
-    const [period, points] = [time.period(), kind === "line" ? 240 : 1];
+    const period = time.period();
     return Promise.all(
       queries.map(async ({ expr, legend }) => ({ ...(await evaluate(expr, period, points, signal)), legend })),
     );
   };
-  const query = useQuery(
-    kind === "text" || !wasSeen ? null : JSON.stringify([kind, queries, time.key]),
-    time.refreshSeconds,
-    {
-      load,
-    },
+  const key = isDeferred ? null : JSON.stringify([points, queries, time.key]);
+  const query = useQuery(key, time.refreshSeconds, { load });
+  return (
+    <QueryView query={query}>
+      {(results) => (
+        <>
+          <Visualization panel={panel} results={results} canZoom={canZoom} />
+          <QueryWarnings results={results} />
+        </>
+      )}
+    </QueryView>
   );
-  const present = Object.fromEntries(
-    [...new URLSearchParams(location.search)].filter(([name]) => !name.startsWith("var-")),
-  );
-  const explore = kind === "line" && (
-    <Link href={buildUrl("/explore", { ...present, expr: queries[0]?.expr })} aria-label={`Explore ${title}`}>
+}
+
+export function PanelView({ panel, scope, tools }: { panel: Panel; scope: Scope; tools?: ReactNode }) {
+  const { kind } = panel;
+  const title = interpolateText(panel.title, scope);
+  const [parameters] = useQueryParams();
+  const [ref, wasSeen] = useNearViewport();
+  const expr = interpolateQuery(panel.queries[0]?.expr ?? "", scope);
+  const explore = kind in POINTS && (
+    <Link href={buildUrl("/explore", { ...timeParams(parameters), expr })} aria-label={`Explore ${title}`}>
       Explore
     </Link>
   );
@@ -75,14 +98,7 @@ export function PanelView({ panel, scope, tools }: { panel: Panel; scope: Scope;
         {kind === "text" ? (
           <p className="text">{interpolateText(panel.text ?? "", scope)}</p>
         ) : (
-          <QueryView query={query}>
-            {(results) => (
-              <>
-                <Visualization panel={{ ...panel, title }} results={results} />
-                <QueryWarnings results={results} />
-              </>
-            )}
-          </QueryView>
+          <PanelData panel={{ ...panel, title }} scope={scope} isDeferred={!wasSeen} />
         )}
       </Card>
     </div>

@@ -63,7 +63,6 @@ function Row({ row: [index, row], ...grid }: Props & { row: Entry; entries: Entr
 }
 
 export function Panels({ panels, variables, tools }: Props & { panels: Panel[] }) {
-  if (panels.length === 0) return <Hint>This dashboard has no panels yet.</Hint>;
   const [ungrouped, rows] = [[] as Entry[], [] as { row: Entry; entries: Entry[] }[]];
   for (const entry of panels.entries()) {
     if (entry[1].kind === "row") rows.push({ row: entry, entries: [] });

@@ -42,6 +42,23 @@ test("supported panels are imported, and skipped ones are reported", () => {
   expect(notes.join(" ")).toMatch(/“Map” was skipped.*geomap.*filters was skipped.*adhoc/);
 });
 
+test("heatmaps keep the unit of their buckets, and those of plain values become lines", () => {
+  const heatmap = { type: "heatmap", targets: [{ expr: "latency_bucket" }] };
+  const panels = [
+    { ...heatmap, options: { calculate: false, yAxis: { unit: "s" } }, fieldConfig: { defaults: { unit: "ops" } } },
+    { ...heatmap, dataFormat: "tsbuckets", yAxis: { format: "bytes" } },
+    { ...heatmap, title: "Load", options: { calculate: true } },
+  ];
+  const { board, notes } = importDashboard(JSON.stringify({ panels }));
+  expect(board.panels).toMatchObject([
+    { kind: "heatmap", unit: "s" },
+    { kind: "heatmap", unit: "bytes" },
+    { kind: "line" },
+  ]);
+  expect(notes).toEqual([expect.stringContaining("“Load” is shown as lines")]);
+  expect(importDashboard(JSON.stringify(board)).board).toEqual(board);
+});
+
 test("variables are kept", () => {
   expect(importDashboard(JSON.stringify(file)).board.variables).toMatchObject([
     { name: "job", kind: "constant", query: "node", hidden: true },

@@ -1,16 +1,19 @@
 // Imports dashboard JSON, either Grafana's (common panel types only) or Bellwether's own export.
 
-import type { DashboardModel, Panel, Variable } from "./model";
+import { type DashboardModel, MAX_QUERIES, type Panel, type Variable } from "./model";
 
 const KINDS = new Map<unknown, Panel["kind"]>([
   ...["timeseries", "graph", "line"].map((type) => [type, "line"] as const),
   ...["stat", "singlestat", "gauge"].map((type) => [type, "stat"] as const),
   ...["table", "table-old", "bargauge", "piechart"].map((type) => [type, "table"] as const),
+  ["heatmap", "heatmap"],
   ["text", "text"],
   ["row", "row"],
 ]);
 const VARIABLE_KINDS: Variable["kind"][] = ["query", "custom", "interval", "constant", "textbox"];
-const [MAX_PANELS, MAX_QUERIES, MAX_VARIABLES, MAX_SELECTED] = [500, 20, 50, 100];
+const MAX_PANELS = 500;
+const MAX_VARIABLES = 50;
+const MAX_SELECTED = 100;
 
 type JsonObject = Record<string, unknown>;
 const object = (value: unknown): JsonObject =>
@@ -101,6 +104,18 @@ function flatten(container: JsonObject): JsonObject[] {
     .flatMap((one: JsonObject) => (one.type === "row" ? [one, ...inOrder(one.panels).filter(isOriginal)] : [one]));
 }
 
+/** Grafana can also sort plain values into buckets, which a heatmap here does not. */
+const calculatesBuckets = (panel: JsonObject): boolean =>
+  panel.type === "heatmap" && (object(panel.options).calculate ?? panel.dataFormat === "timeseries") === true;
+
+/** The unit of a heatmap is that of its buckets. Grafana's field unit is that of the counts. */
+function importUnit(panel: JsonObject): unknown {
+  if (panel.type === "heatmap") return object(object(panel.options).yAxis).unit ?? object(panel.yAxis).format;
+  return (
+    object(object(panel.fieldConfig).defaults).unit ?? objects(panel.yaxes)[0]?.format ?? panel.format ?? panel.unit
+  );
+}
+
 function parseModel(json: string): JsonObject {
   try {
     const file = object(JSON.parse(json));
@@ -118,7 +133,8 @@ export function importDashboard(json: string): { board: DashboardModel; notes: s
   const file = parseModel(json);
   const [notes, panels] = [[] as string[], [] as Panel[]];
   for (const given of flatten(file)) {
-    const [title, kind] = [text(given.title, 200), KINDS.get(given.type ?? given.kind)];
+    const title = text(given.title, 200);
+    const kind = calculatesBuckets(given) ? "line" : KINDS.get(given.type ?? given.kind);
     const queries = objects(given.targets ?? given.queries)
       .filter(({ expr, hide }) => text(expr, 1) && hide !== true)
       .map(({ expr, legendFormat, legend }) => ({
@@ -133,13 +149,9 @@ export function importDashboard(json: string): { board: DashboardModel; notes: s
     else {
       if (queries.length > MAX_QUERIES) notes.push(`Only the first ${MAX_QUERIES} queries of “${title}” are imported.`);
       const width = Math.round(Number(object(given.gridPos).w) / 2 || Number(given.span ?? given.width) || 6);
-      const unit =
-        object(object(given.fieldConfig).defaults).unit ??
-        objects(given.yaxes)[0]?.format ??
-        given.format ??
-        given.unit;
+      if (calculatesBuckets(given)) notes.push(`“${title}” is shown as lines: a heatmap needs a histogram.`);
       panels.push({
-        ...{ title, kind, width: Math.min(12, Math.max(2, width)), unit: text(unit, 40) },
+        ...{ title, kind, width: Math.min(12, Math.max(2, width)), unit: text(importUnit(given), 40) },
         text: text(object(given.options).content ?? given.content ?? given.text, 8000),
         queries: queries.slice(0, MAX_QUERIES),
         repeat,

@@ -1,15 +1,23 @@
 import { write } from "../../api/client";
 import { encodeSegment } from "../../base/url";
 
+/** The node's limit for one panel. */
+export const MAX_QUERIES = 20;
+
+export interface PanelQuery {
+  expr: string;
+  legend?: string;
+}
+
 export interface Panel {
   title: string;
   /** A `row` groups the panels up to the next row. */
-  kind: "line" | "stat" | "table" | "text" | "row";
+  kind: "line" | "heatmap" | "stat" | "table" | "text" | "row";
   /** Width in columns of a 12-column grid. */
   width: number;
   unit?: string;
   text?: string;
-  queries: { expr: string; legend?: string }[];
+  queries: PanelQuery[];
   collapsed?: boolean;
   /** Name of the variable for whose selected values the panel or row is repeated. */
   repeat?: string;

@@ -1,14 +1,21 @@
-import { type KeyboardEvent, useEffect, useRef, useState } from "react";
+import { BellPlus, LayoutDashboard, Play } from "lucide-react";
+import { useEffect, useState } from "react";
 import { Link } from "wouter";
-import { evaluate } from "../../api/promql";
+import { evaluate, expandVariables, stepOf } from "../../api/promql";
+import { usePermissions } from "../../api/session";
 import { useQuery } from "../../api/useQuery";
 import { unitOf } from "../../base/format";
 import { buildUrl, useQueryParams } from "../../base/url";
+import { isHistogram } from "../../components/buckets";
 import { HealthTimeline, useTimeline } from "../../components/HealthTimeline";
 import { ResourceLink } from "../../components/health";
-import { Card, Heading, QueryView } from "../../components/layout";
+import { Card, Heading, QueryView, Select } from "../../components/layout";
+import { PromqlEditor } from "../../components/PromqlEditor";
 import { LastValues, type Results } from "../../components/Result";
-import { TimeRangePicker, useTimeRange } from "../../components/timeRange";
+import { TimeRangePicker, timeParams, useTimeRange } from "../../components/timeRange";
+import { AddToDashboard } from "../dashboards/AddToDashboard";
+import type { Panel } from "../dashboards/model";
+import { Distribution } from "./Distribution";
 import { Graph } from "./Graph";
 
 const EXAMPLES = {
@@ -17,49 +24,34 @@ const EXAMPLES = {
   "Slowest checks": "topk(5, bellwether_resource_duration_ms)",
 };
 const MAX_TIMELINES = 6;
+const POINTS = 400;
+const VIEWS = { "": "Heatmap", lines: "One line per bucket" };
 
-function Editor({ expr, run }: { expr: string; run: (expr: string) => void }) {
-  const [text, setText] = useState(expr);
-  const [caret, setCaret] = useState(0);
-  useEffect(() => setText(expr), [expr]);
-  const field = useRef<HTMLTextAreaElement>(null);
-  const metrics = useQuery<{ data: string[] }>("/api/v1/label/__name__/values?limit=10000", 300).data?.data ?? [];
-  const word = text.slice(0, caret).match(/[\w:]{2,}$/)?.[0];
-  const suggestions = word ? metrics.filter((name) => name.includes(word) && name !== word).slice(0, 8) : [];
-  const complete = (name: string) => {
-    setText(text.slice(0, caret - (word?.length ?? 0)) + name + text.slice(caret));
-    setCaret(0);
-    field.current?.focus();
-  };
-  const pressed = (event: KeyboardEvent) => {
-    if (event.key !== "Enter" || event.shiftKey) return;
-    event.preventDefault();
-    run(text);
-  };
+/** Returns the unit of the metrics, if they all have the same. */
+function commonUnit(metrics: string[]): string | undefined {
+  const units = new Set(metrics.map(unitOf));
+  return units.size === 1 ? [...units][0] : undefined;
+}
+
+/** Functions drop a histogram's name from the result but keep its bounds, so their unit is read from the query. */
+function bucketUnit(expr: string): string | undefined {
+  const words = expr.split(/\W+/).map((word) => word.replace(/_bucket$/, ""));
+  return commonUnit(words.filter(unitOf));
+}
+
+function Examples() {
+  const [parameters] = useQueryParams();
   return (
-    <>
-      <div className="editor">
-        <textarea
-          ref={field}
-          aria-label="PromQL"
-          placeholder="Enter a PromQL query and press Enter to run it"
-          {...{ rows: 2, spellCheck: false, value: text, onKeyDown: pressed }}
-          onChange={({ target }) => [setText(target.value), setCaret(target.selectionStart)]}
-        />
-        <button type="button" className="primary" onClick={() => run(text)}>
-          Run query
-        </button>
-      </div>
-      {suggestions.length > 0 && (
-        <p className="tools">
-          {suggestions.map((name) => (
-            <button key={name} type="button" className="chip" onClick={() => complete(name)}>
-              {name}
-            </button>
-          ))}
-        </p>
-      )}
-    </>
+    <Card title="Example queries">
+      <ul className="example-queries">
+        {Object.entries(EXAMPLES).map(([name, expr]) => (
+          <li key={name}>
+            <Link href={buildUrl("/explore", { ...timeParams(parameters), expr })}>{name}</Link>
+            <code className="muted">{expr}</code>
+          </li>
+        ))}
+      </ul>
+    </Card>
   );
 }
 
@@ -76,52 +68,90 @@ function Health({ id }: { id: string }) {
   );
 }
 
+function Lines({ expr, results, unit }: { expr: string; results: Results; unit?: string }) {
+  const series = results.flatMap((result) => result.series);
+  const ids = [...new Set(series.flatMap(({ labels }) => labels.resource_id ?? []))].slice(0, MAX_TIMELINES);
+  return (
+    <>
+      <Graph key={expr} expr={expr} results={results} unit={unit}>
+        {ids.map((id) => (
+          <Health key={id} id={id} />
+        ))}
+      </Graph>
+      {series.length > 0 && (
+        <Card title="Latest values">
+          <LastValues results={results} unit={unit} />
+        </Card>
+      )}
+    </>
+  );
+}
+
 export default function Explore() {
-  const [[parameters, change], time, [runs, setRuns]] = [useQueryParams(), useTimeRange(), useState(0)];
+  const [parameters, change] = useQueryParams();
+  const time = useTimeRange();
+  const { canWrite } = usePermissions();
   const expr = parameters.get("expr") ?? "";
-  const load = async (signal: AbortSignal): Promise<Results> => [await evaluate(expr, time.period(), 400, signal)];
+  const [text, setText] = useState(expr);
+  useEffect(() => setText(expr), [expr]);
+  const [runs, setRuns] = useState(0);
+  const [newPanel, setNewPanel] = useState<Panel>();
+  const load = async (signal: AbortSignal): Promise<Results> => [await evaluate(expr, time.period(), POINTS, signal)];
   const query = useQuery(expr ? `${expr} ${time.key}` : null, time.refreshSeconds, { load, refetchOn: runs });
-  const run = (text: string) => {
-    change({ expr: text.trim() }, true);
+  const entered = text.trim();
+  const run = () => {
+    change({ expr: entered }, entered !== expr);
     setRuns(runs + 1);
   };
+
   const series = query.data?.[0]?.series ?? [];
-  const ids = [...new Set(series.flatMap(({ labels }) => labels.resource_id ?? []))].slice(0, MAX_TIMELINES);
-  const units = new Set(series.map(({ labels }) => unitOf(labels.__name__ ?? "")));
-  const unit = units.size === 1 ? [...units][0] : "";
+  const hasBucketSeries = isHistogram(series) && !series.some(({ histograms }) => histograms);
+  const view = hasBucketSeries && parameters.get("view") === "lines" ? "lines" : "";
+  const isHeatmap = isHistogram(series) && view !== "lines";
+  const unit = isHeatmap ? bucketUnit(expr) : commonUnit(series.map(({ labels }) => labels.__name__ ?? ""));
+  const View = isHeatmap ? Distribution : Lines;
+  const addPanel = () => {
+    const panel: Panel = { title: "", kind: "line", width: 6, queries: [{ expr: entered }] };
+    // The result says nothing about a query that has been edited since.
+    setNewPanel(entered === expr ? { ...panel, kind: isHeatmap ? "heatmap" : "line", unit } : panel);
+  };
+  // A rule has no time range from which to derive variables such as `$__rate_interval`.
+  const ruleExpr = expandVariables(entered, time.period(), stepOf(time.period(), POINTS));
   return (
     <>
       <Heading title="Explore">
         <TimeRangePicker />
       </Heading>
-      <Editor expr={expr} run={run} />
-      {expr ? (
-        <QueryView query={query}>
-          {(results) => (
+      <div className="card">
+        <div className="tools explore-query">
+          <PromqlEditor label="PromQL" value={text} onChange={setText} onRun={run} />
+          <button type="button" className="primary" onClick={run}>
+            <Play /> Run query
+          </button>
+        </div>
+        <div className="tools">
+          <span className="form-hint explore-keys">Enter runs the query. Shift+Enter starts a new line.</span>
+          {hasBucketSeries && (
+            <Select label="Show as" value={view} options={VIEWS} onChange={(chosen) => change({ view: chosen })} />
+          )}
+          {canWrite && entered && (
             <>
-              <Graph key={expr} {...{ expr, results, unit }}>
-                {ids.map((id) => (
-                  <Health key={id} id={id} />
-                ))}
-              </Graph>
-              {series.length > 0 && (
-                <Card title="Latest values">
-                  <LastValues results={results} unit={unit} />
-                </Card>
-              )}
+              <button type="button" onClick={addPanel}>
+                <LayoutDashboard /> Add to dashboard
+              </button>
+              <Link className="button" href={buildUrl("/rules/edit", { expr: ruleExpr })}>
+                <BellPlus /> Create alert
+              </Link>
             </>
           )}
-        </QueryView>
+        </div>
+      </div>
+      {expr ? (
+        <QueryView query={query}>{(results) => <View expr={expr} results={results} unit={unit} />}</QueryView>
       ) : (
-        <Card title="Example queries">
-          {Object.entries(EXAMPLES).map(([name, example]) => (
-            <p key={name} className="tools">
-              <Link href={buildUrl("/explore", { expr: example })}>{name}</Link>
-              <code>{example}</code>
-            </p>
-          ))}
-        </Card>
+        <Examples />
       )}
+      {newPanel && <AddToDashboard panel={newPanel} close={() => setNewPanel(undefined)} />}
     </>
   );
 }
