@@ -1,10 +1,12 @@
+import { Link } from "wouter";
 import type { Forecasts as ForecastsData } from "../../api/schemas";
 import { useQuery } from "../../api/useQuery";
 import { number } from "../../base/format";
 import { buildUrl, useQueryParams } from "../../base/url";
+import { AddCheckLink } from "../../components/AddCheckLink";
 import { Forecasts } from "../../components/analysis/Forecasts";
 import { Progress } from "../../components/analysis/parts";
-import { Card, Heading, Hint, QueryView, Select } from "../../components/layout";
+import { Card, Empty, Heading, Hint, QueryView, Select } from "../../components/layout";
 import { Headroom } from "./Headroom";
 import { Recommendations } from "./Recommendations";
 
@@ -23,13 +25,19 @@ const KINDS = {
 };
 
 function FirstToRunOut({ data: { forecasts, total }, kind }: { data: ForecastsData; kind: string }) {
-  if (total === 0 && kind) return <Hint>No capacity of this kind is monitored. Select another kind.</Hint>;
+  if (total === 0 && kind) {
+    const showAll = (
+      <Link className="button" href="/capacity">
+        Show all kinds
+      </Link>
+    );
+    return <Empty title="No capacity of this kind is monitored" action={showAll} />;
+  }
   if (total === 0) {
     return (
-      <Hint>
-        No capacity is monitored. Add a host, database, switch or Kubernetes cluster, or scrape node_exporter. Forecasts
-        then need no set-up.
-      </Hint>
+      <Empty title="No capacity is monitored" action={<AddCheckLink />}>
+        Add a host, database, switch or Kubernetes cluster, or scrape node_exporter. Forecasts then need no set-up.
+      </Empty>
     );
   }
   return (
@@ -60,7 +68,7 @@ export default function Capacity() {
             <Card title="What runs out first">
               <FirstToRunOut data={data} kind={kind} />
             </Card>
-            {!kind && <Headroom all={data.headroom} />}
+            {!kind && data.headroom.length > 0 && <Headroom all={data.headroom} />}
             {!kind && <Recommendations />}
           </>
         )}

@@ -1,9 +1,7 @@
 import type { Headroom as HeadroomData, HeadroomLoss } from "../../api/schemas";
-import { usePermissions } from "../../api/session";
 import { capitalize, formatValue } from "../../base/format";
 import { UsageBar } from "../../components/analysis/parts";
 import { Card, Table } from "../../components/layout";
-import { withCode } from "../../components/withCode";
 
 const TIGHT_PERCENT = 90;
 
@@ -24,15 +22,11 @@ const afterLoss = (loss: HeadroomLoss | null, unit: string) =>
 
 /** The usage of each cluster without its largest node or zone. The node omits it for users with a selector. */
 export function Headroom({ all }: { all: HeadroomData[] }) {
-  if (!usePermissions().canReadAll) return null;
   return (
     <Card title="Headroom if a node or zone is lost">
       <Table
         rows={all.map((one, place) => ({ ...one, place }))}
         id={({ place }) => place}
-        emptyText={withCode(
-          "No cluster reports its usage. Add a Kubernetes source, or give hosts the same `cluster_id` and a `zone` label.",
-        )}
         columns={[
           { name: "Cluster", cell: ({ cluster }) => cluster || "unnamed" },
           { name: "Nodes", kind: "number", cell: ({ nodes }) => nodes },

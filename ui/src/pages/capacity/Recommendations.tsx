@@ -3,7 +3,7 @@ import { useQuery } from "../../api/useQuery";
 import { count, money, number } from "../../base/format";
 import { ShowMore } from "../../components/analysis/parts";
 import { HealthIcon, ResourceLink } from "../../components/health";
-import { Card, Hint, QueryView, Warning } from "../../components/layout";
+import { Badge, Card, Hint, QueryView, Warning } from "../../components/layout";
 import { Snippet } from "../../components/Snippet";
 import { withCode } from "../../components/withCode";
 
@@ -14,8 +14,14 @@ function Item({ one }: { one: Recommendation }) {
     <li>
       <p className="tools">
         {one.severity === "warning" && <HealthIcon health="WARNING" />}
-        <b>{one.resource_id ? <ResourceLink id={one.resource_id} name={one.subject} /> : one.subject}</b>
-        {place && <span className="chip">{place}</span>}
+        <b>
+          {one.resource_id ? (
+            <ResourceLink id={one.resource_id} name={one.subject === one.resource_id ? undefined : one.subject} />
+          ) : (
+            one.subject
+          )}
+        </b>
+        {place && <Badge>{place}</Badge>}
         <span>{one.summary}</span>
         {savings.length > 0 && <b>Saves {savings.join(" + ")} per month</b>}
       </p>
@@ -23,9 +29,9 @@ function Item({ one }: { one: Recommendation }) {
       {one.changes.length > 0 && (
         <p className="tools">
           {one.changes.map(({ container, field, current, recommended }) => (
-            <span key={`${container} ${field}`} className="chip">
+            <Badge key={`${container} ${field}`}>
               {container} {field}: {current ?? "not set"} → <b>{recommended}</b>
-            </span>
+            </Badge>
           ))}
         </p>
       )}
@@ -81,8 +87,8 @@ function Lists({ list: { recommendations: all, total, warnings, computed_at } }:
         )}
         {total > all.length && (
           <Hint>
-            Only the first {number(all.length)} of {number(total)} are listed. Run <code>bellwether recommend</code> to
-            filter them.
+            Only the first {number(all.length)} of {number(total)} are listed. Run{" "}
+            <code>bellwether report recommend</code> to filter them.
           </Hint>
         )}
       </Card>

@@ -1,13 +1,19 @@
+import { Link } from "wouter";
 import type { Amount, Cost as CostReport, WasteList as Waste } from "../../api/schemas";
+import { usePermissions } from "../../api/session";
 import { useQuery } from "../../api/useQuery";
 import { now } from "../../base/clock";
 import { capitalize, count, money } from "../../base/format";
 import { buildUrl, useQueryParams } from "../../base/url";
 import { ResourceLink } from "../../components/health";
-import { Card, Heading, Hint, QueryView, Select, StatList, Table, Warning } from "../../components/layout";
+import { Card, Empty, Heading, Hint, QueryView, Select, StatList, Table, Warning } from "../../components/layout";
+import { RangeSelect, utcDay } from "../../components/RangeSelect";
+import { ResourceName } from "../../components/ResourceName";
 
 const GROUPS = { owner: "By owner", service: "By service", account: "By account", resource: "By resource" };
 const TIME_RANGES = { "": "This month", 7: "Last 7 days", 30: "Last 30 days", 90: "Last 90 days" };
+/** The node's limit for the first day. */
+const MAX_AGE_DAYS = 93;
 /** Lists amounts separately, because different currencies cannot be summed. */
 const sums = (all: [string, number][]) => all.map(([currency, amount]) => money(amount, currency)).join(" + ") || "–";
 
@@ -47,17 +53,34 @@ function Daily({ report: { rows, totals } }: { report: CostReport }) {
   });
 }
 
+function NoBillingData() {
+  const action = usePermissions().canConfigure && (
+    <Link className="button" href="/configuration">
+      Open the configuration
+    </Link>
+  );
+  return (
+    <div className="card">
+      <Empty title="No billing data" action={action}>
+        Add a billing export to a cloud source to see its costs here.
+      </Empty>
+    </div>
+  );
+}
+
 export default function Cost() {
   const [parameters, change] = useQueryParams();
   const [by, days] = [parameters.get("by") ?? "owner", parameters.get("days") ?? ""];
-  const back = Math.min(93, Number(days));
-  const from = back > 0 ? new Date(now() - (back - 1) * 86_400_000).toISOString().slice(0, 10) : null;
-  const report = useQuery<CostReport>(buildUrl("/api/v1/cost", { by, from, partial: "allow" }), 600);
+  const back = Math.min(MAX_AGE_DAYS, Number(days));
+  const from = back > 0 ? utcDay(now() - (back - 1) * 86_400_000) : parameters.get("from");
+  const to = parameters.get("to");
+  const report = useQuery<CostReport>(buildUrl("/api/v1/cost", { by, from, to, partial: "allow" }), 600);
   const daily = useQuery<CostReport>(
-    buildUrl("/api/v1/cost", { by: "day", from, limit: "1000", partial: "allow" }),
+    buildUrl("/api/v1/cost", { by: "day", from, to, limit: "1000", partial: "allow" }),
     600,
   );
   const waste = useQuery<Waste>("/api/v1/cost/waste?partial=allow", 600);
+  const today = utcDay(now());
   const bills = ({ rows, totals, sources, ...period }: CostReport) => (
     <>
       {incomplete(sources)}
@@ -90,7 +113,10 @@ export default function Cost() {
           id={({ key, currency }) => `${key} ${currency}`}
           emptyText="No costs in this time range."
           columns={[
-            { name: capitalize(by), cell: ({ key }) => key || `No ${by}` },
+            {
+              name: capitalize(by),
+              cell: ({ key }) => (key && by === "resource" ? <ResourceName id={key} /> : key || `No ${by}`),
+            },
             {
               name: "Share",
               kind: "wide",
@@ -106,17 +132,17 @@ export default function Cost() {
   return (
     <>
       <Heading title="Cost">
-        <Select label="Time range" value={days} options={TIME_RANGES} onChange={(days) => change({ days })} />
+        <RangeSelect
+          value={from && to ? `${from} – ${to} UTC` : days}
+          presets={TIME_RANGES}
+          onPreset={(preset) => change({ days: preset, from: null, to: null })}
+          period={{ from: Date.parse(report.data?.from ?? today), to: Date.parse(report.data?.to ?? today) }}
+          onCustom={(range) => change({ days: null, from: utcDay(range.from), to: utcDay(range.to) })}
+          maxAgeDays={MAX_AGE_DAYS}
+          isDays
+        />
       </Heading>
-      <QueryView query={report}>
-        {(data) =>
-          data.sources.length > 0 ? (
-            bills(data)
-          ) : (
-            <Hint>No billing data. Add a billing export to a cloud source to see its costs here.</Hint>
-          )
-        }
-      </QueryView>
+      <QueryView query={report}>{(data) => (data.sources.length > 0 ? bills(data) : <NoBillingData />)}</QueryView>
       <Card title="Waste">
         <QueryView query={waste}>
           {({ resources, sources }) => (

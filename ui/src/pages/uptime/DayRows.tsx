@@ -1,25 +1,20 @@
 import { HEALTH_STATUSES, type Timeline, total } from "../../api/types";
 import { useQuery } from "../../api/useQuery";
-import { now } from "../../base/clock";
-import { formatDuration, parseDuration, percent } from "../../base/format";
-import { buildUrl, encodeSegment } from "../../base/url";
+import { formatDuration, percent } from "../../base/format";
+import { buildUrl, encodeSegment, type QueryParams } from "../../base/url";
 import { describeCounts, HealthLabel, ResourceLink } from "../../components/health";
 import { days } from "./days";
 
 const lasted = (seconds: number) => formatDuration(seconds * 1000);
 
-function Row({ id, since }: { id: string; since: string }) {
-  const { data, failure } = useQuery<Timeline>(
-    buildUrl(`/api/v1/uptime/${encodeSegment(id)}/timeline`, { since }),
-    120,
-  );
-  const amount = Math.min(93, Math.ceil((parseDuration(since) ?? 0) / 86_400_000));
+function Row({ id, terms }: { id: string; terms: QueryParams }) {
+  const { data, failure } = useQuery<Timeline>(buildUrl(`/api/v1/uptime/${encodeSegment(id)}/timeline`, terms), 120);
   return (
     <li>
       <ResourceLink id={id} />
       {data ? (
         <span className="days" role="img" aria-label={describeCounts(data.seconds, lasted) || "No data"}>
-          {days(data.timeline, amount, now()).map(({ start, seconds }) => (
+          {days(data.timeline, { from: Date.parse(data.from), to: Date.parse(data.to) }).map(({ start, seconds }) => (
             <span
               key={start}
               title={`${new Date(start).toDateString()}: ${describeCounts(seconds, lasted) || "not monitored"}`}
@@ -43,12 +38,12 @@ function Row({ id, since }: { id: string; since: string }) {
 }
 
 /** One bar per day for each resource, split by the time spent in each health status. */
-export function DayRows({ ids, since }: { ids: string[]; since: string }) {
+export function DayRows({ ids, terms }: { ids: string[]; terms: QueryParams }) {
   return (
     <>
       <ul className="map daily">
         {ids.map((id) => (
-          <Row key={id} id={id} since={since} />
+          <Row key={id} id={id} terms={terms} />
         ))}
       </ul>
       <p className="tools muted">

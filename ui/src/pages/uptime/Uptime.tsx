@@ -1,58 +1,93 @@
-import { INFRASTRUCTURE, ROOT } from "../../api/client";
-import type { Objective } from "../../api/schemas";
+import { type FormEvent, useEffect, useState } from "react";
+import { Link } from "wouter";
+import { INFRASTRUCTURE } from "../../api/client";
+import type { TimeRange } from "../../api/promql";
 import type { ResourceHealth, Summary } from "../../api/types";
 import { useQuery } from "../../api/useQuery";
-import { capitalize, count, formatDuration, formatTimestamp, number, percent, typeName } from "../../base/format";
-import { buildUrl, useQueryParams } from "../../base/url";
-import { ConfigurationLink } from "../../components/ConfigurationLink";
-import { HealthBar, HealthIcon, ResourceLink } from "../../components/health";
-import { Card, Heading, QueryView, Select, StatList, Table, Warning } from "../../components/layout";
+import { now } from "../../base/clock";
+import { capitalize, formatDuration, formatTimestamp, number, percent, typeName } from "../../base/format";
+import { buildUrl, type QueryParams, useQueryParams } from "../../base/url";
+import { AddCheckLink } from "../../components/AddCheckLink";
+import { SelectField } from "../../components/fields";
+import { HealthBar, ResourceLink } from "../../components/health";
+import { Card, Empty, Heading, QueryView, StatList, Table } from "../../components/layout";
+import { formatRange, RangeSelect } from "../../components/RangeSelect";
+import { SelectorField } from "../../components/SelectorField";
+import { periodParams } from "../../components/timeRange";
 import { DayRows } from "./DayRows";
+import { MAX_DAYS } from "./days";
+import { Objectives } from "./Objectives";
+import { MAX_AGE_DAYS, NO_PERIOD, presetParams, presets, readPeriod } from "./period";
+import { ReportButtons } from "./ReportButtons";
+import "../../styles/metrics.css";
 
 const MAX_DAILY_ROWS = 8;
-const TIME_RANGES = {
-  "1d": "Last 24 hours",
-  "7d": "Last 7 days",
-  "30d": "Last 30 days",
-  "90d": "Last 90 days",
-  "365d": "Last 365 days",
-};
-const TARGETS = Object.fromEntries(["99", "99.5", "99.9", "99.95", "99.99"].map((one) => [one, `Target ${one} %`]));
+const DAY = 86_400_000;
+const TARGETS = Object.fromEntries(["99", "99.5", "99.9", "99.95", "99.99"].map((one) => [one, `${one} %`]));
 const lasted = (seconds: number) => formatDuration(seconds * 1000);
 
-/** An objective that is a PromQL ratio has no resources, and its queries can fail. */
-type AnyObjective = Objective & { is_ratio?: boolean; error?: string | null };
+const rangeOf = ({ from, to }: Summary): TimeRange => ({ from: Date.parse(from), to: Date.parse(to) });
+const hasResources = (summary: Summary): boolean => Object.keys(summary.by_type).length > 0;
 
-const describe = ({ name, is_ratio, resources }: AnyObjective) =>
-  `${name}, ${is_ratio ? "PromQL ratio" : count(resources, "resource")}`;
-
-function ErrorBudget({ objective }: { objective: AnyObjective }) {
-  const { budget_seconds: all, budget_left_seconds: left, uptime } = objective;
-  // Unchecked time consumes no error budget, so low coverage must not look like success.
-  const isKnown = (uptime.coverage_percent ?? 0) >= 90 && all > 0;
+function Filter({ labels, target }: { labels: string; target: string }) {
+  const [, change] = useQueryParams();
+  const [text, setText] = useState(labels);
+  useEffect(() => setText(labels), [labels]);
+  // A summary reads the history of every resource, so it is not requested while typing.
+  const apply = (event: FormEvent) => {
+    event.preventDefault();
+    change({ labels: text.trim() });
+  };
   return (
-    <span className="with-icon">
-      <HealthIcon health={left < 0 ? "CRITICAL" : !isKnown ? "UNKNOWN" : left < all / 4 ? "WARNING" : "HEALTHY"} />
-      {left < 0
-        ? `exceeded by ${lasted(-left)}`
-        : isKnown
-          ? `${percent((100 * left) / all, 0)} remaining`
-          : "insufficient data"}
-    </span>
+    <form className="form-row report-filter" onSubmit={apply}>
+      <SelectField
+        label="Uptime target"
+        value={target}
+        options={TARGETS}
+        onChange={(event) => change({ target_percent: event.target.value })}
+      />
+      <SelectorField label="Labels" placeholder="All resources" value={text} onChange={setText} />
+      <button type="submit">Filter</button>
+    </form>
   );
 }
 
-function Details({
-  summary,
-  since,
-  target,
-  labels,
-}: {
-  summary: Summary;
-  since: string;
-  target: string;
-  labels: string | null;
-}) {
+function NoResources({ isFiltered }: { isFiltered: boolean }) {
+  const reset = (
+    <Link className="button" href="/uptime">
+      Reset filters
+    </Link>
+  );
+  return (
+    <div className="card">
+      <Empty title="No uptime to report" action={isFiltered ? reset : <AddCheckLink />}>
+        {isFiltered
+          ? "No matching resource was monitored in this period."
+          : "Uptime is recorded from a resource's first check."}
+      </Empty>
+    </div>
+  );
+}
+
+function Totals({ summary, target }: { summary: Summary; target: string }) {
+  return (
+    <section className="card" aria-label="Summary">
+      <h2>{formatRange(rangeOf(summary))}</h2>
+      <StatList
+        all={[
+          ["Uptime", percent(summary.overall.uptime_percent, 3), "of the time with known health"],
+          ["Coverage", percent(summary.overall.coverage_percent), "unchecked time counts as neither up nor down"],
+          ["Resources meeting target", percent(summary.sla_compliance_percent, 1), `uptime of at least ${target} %`],
+          ["Outages", number(summary.incident_count), "periods of critical health"],
+        ]}
+      />
+    </section>
+  );
+}
+
+function Details({ summary, terms, labels }: { summary: Summary; terms: QueryParams; labels: string }) {
+  const { from, to } = rangeOf(summary);
+  const isShortened = to - from > MAX_DAYS * DAY;
   const first = buildUrl(`${INFRASTRUCTURE}/resources`, {
     limit: `${MAX_DAILY_ROWS}`,
     fields: "health_status",
@@ -63,45 +98,8 @@ function Details({
   const ids = [...new Set([...longest, ...others].map((one) => one.resource_id))].slice(0, MAX_DAILY_ROWS);
   return (
     <>
-      <section className="card" aria-label="Summary">
-        <StatList
-          all={[
-            ["Uptime", percent(summary.overall.uptime_percent, 3), "of the time with known health"],
-            ["Coverage", percent(summary.overall.coverage_percent), "unchecked time counts as neither up nor down"],
-            ["Resources meeting target", percent(summary.sla_compliance_percent, 1), `uptime of at least ${target} %`],
-            ["Outages", number(summary.incident_count), "periods of critical health"],
-          ]}
-        />
-      </section>
-      <Card title="Service level objectives">
-        <Table
-          rows={summary.objectives}
-          id={({ name }) => name}
-          emptyText={
-            <>
-              No objectives are defined. An operator can add them under <ConfigurationLink />, or as alerts.objectives
-              in a file.
-            </>
-          }
-          columns={[
-            {
-              name: "Objective",
-              kind: "wide",
-              cell: (objective: AnyObjective) => (
-                <>
-                  {describe(objective)}
-                  {objective.error && <Warning>Its queries failed: {objective.error}</Warning>}
-                </>
-              ),
-            },
-            { name: "Target", kind: "number", cell: ({ target_percent }) => `${target_percent} %` },
-            { name: "Uptime", kind: "number", cell: ({ uptime }) => percent(uptime.uptime_percent, 3) },
-            { name: "Error budget", cell: (objective) => <ErrorBudget objective={objective} /> },
-          ]}
-        />
-      </Card>
-      <Card title={`Daily uptime (${since === "365d" ? "last 90 days, " : ""}longest outages first)`}>
-        <DayRows ids={ids} since={since === "365d" ? "90d" : since} />
+      <Card title={`Daily uptime (${isShortened ? `last ${MAX_DAYS} days, ` : ""}longest outages first)`}>
+        <DayRows ids={ids} terms={terms} />
       </Card>
       <Card title="Uptime by type">
         <Table
@@ -139,30 +137,38 @@ function Details({
 
 export default function Uptime() {
   const [parameters, change] = useQueryParams();
-  const [since, target] = [parameters.get("since") ?? "30d", parameters.get("target_percent") ?? "99.9"];
-  const labels = parameters.get("labels");
-  const query = useQuery<Summary>(buildUrl("/api/v1/uptime/summary", { since, labels, target_percent: target }), 120);
-  const report = (format: string) => buildUrl(`${ROOT}/api/v1/uptime/report`, { since, labels, format });
+  const period = readPeriod(parameters);
+  const target = parameters.get("target_percent") ?? "99.9";
+  const labels = parameters.get("labels") ?? "";
+  const path = buildUrl("/api/v1/uptime/summary", { ...period.terms, labels, target_percent: target });
+  const query = useQuery<Summary>(path, 120);
+  const summary = query.data;
+  const setPeriod = (chosen: QueryParams) => change({ ...NO_PERIOD, ...chosen }, true);
   return (
     <>
       <Heading title="Uptime">
-        <input
-          aria-label="Filter by label selector (press Enter to apply)"
-          placeholder="Labels: team=shop"
-          defaultValue={labels ?? ""}
-          onKeyDown={({ key, currentTarget }) => key === "Enter" && change({ labels: currentTarget.value.trim() })}
+        <RangeSelect
+          value={period.value}
+          presets={presets(now())}
+          onPreset={(key) => setPeriod(presetParams(key))}
+          period={summary ? rangeOf(summary) : { from: now() - DAY, to: now() }}
+          onCustom={(range) => setPeriod(periodParams(range))}
+          maxAgeDays={MAX_AGE_DAYS}
         />
-        <Select label="Time range" value={since} options={TIME_RANGES} onChange={(since) => change({ since })} />
-        <Select
-          label="Target"
-          value={target}
-          options={TARGETS}
-          onChange={(target_percent) => change({ target_percent })}
-        />
-        <a href={report("html")}>Report</a>
-        <a href={report("csv")}>CSV</a>
+        <ReportButtons period={period} labels={labels} />
       </Heading>
-      <QueryView query={query}>{(summary) => <Details {...{ summary, since, target, labels }} />}</QueryView>
+      <Filter labels={labels} target={target} />
+      <QueryView query={query}>
+        {(data) =>
+          hasResources(data) ? (
+            <Totals summary={data} target={target} />
+          ) : (
+            <NoResources isFiltered={!!labels || !period.terms.since} />
+          )
+        }
+      </QueryView>
+      <Objectives results={summary?.objectives} />
+      {summary && hasResources(summary) && <Details summary={summary} terms={period.terms} labels={labels} />}
     </>
   );
 }

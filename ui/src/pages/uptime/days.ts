@@ -1,4 +1,8 @@
+import type { TimeRange } from "../../api/promql";
 import { type Counts, type Span, zeroCounts } from "../../api/types";
+
+/** A quarter. More bars would not fit on a phone. */
+export const MAX_DAYS = 93;
 
 export interface Day {
   start: number;
@@ -6,10 +10,13 @@ export interface Day {
   seconds: Counts;
 }
 
-/** Splits a timeline into the last `amount` calendar days up to `now`, in the browser's time zone. */
-export function days(timeline: Span[], amount: number, now: number): Day[] {
-  const today = new Date(now);
-  const midnight = (back: number) => new Date(today.getFullYear(), today.getMonth(), today.getDate() - back).getTime();
+/** Splits a timeline into the calendar days of a period, or its last `MAX_DAYS`, in the browser's time zone. */
+export function days(timeline: Span[], period: TimeRange): Day[] {
+  // The end is exclusive: a month does not include the first day of the next.
+  const last = new Date(period.to - 1);
+  const midnight = (back: number) => new Date(last.getFullYear(), last.getMonth(), last.getDate() - back).getTime();
+  let amount = 1;
+  while (amount < MAX_DAYS && midnight(amount - 1) > period.from) amount++;
   const spans = timeline.map((span) => ({
     health: span.health_status,
     from: Date.parse(span.from),
