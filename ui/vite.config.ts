@@ -10,7 +10,7 @@ const node = process.env.BELLWETHER_SERVER ?? "http://127.0.0.1:7420";
 const gzipAssets: Plugin = {
   name: "pack",
   apply: "build",
-  closeBundle() {
+  writeBundle() {
     for (const file of ["index.html", ...readdirSync(join(OUT, "assets")).map((name) => join("assets", name))]) {
       writeFileSync(join(OUT, `${file}.gz`), gzipSync(readFileSync(join(OUT, file)), { level: 9 }));
     }

@@ -26,6 +26,7 @@ const PAGES = [
   ],
   ...["capacity", "analysis", "analysis/changes", "analysis/doctor", "analysis/scorecard"],
   ...["network", "kubernetes", "cost", "cluster", "nowhere"],
+  ...["maintenance", "rules", "silences", "scrape-jobs", "status-pages", "users", "agents"],
 ];
 
 test("every page passes axe and escapes user-supplied markup", async ({ shop, page }) => {
@@ -43,7 +44,7 @@ test("every page passes axe and escapes user-supplied markup", async ({ shop, pa
     }
     await page.goto(`${shop.url}/ui/resources/host:odd`);
     await expect(page.getByText(MARKUP)).toHaveCount(5);
-    for (const name of ["Maintenance…", "Thresholds for cpu_usage_percent", "Details", "Search", "Settings"]) {
+    for (const name of ["Maintenance", "Thresholds for cpu_usage_percent", "Details", "Search", "Preferences"]) {
       await page.getByRole("button", { name }).first().click();
       expect.soft(await pageProblems(page), `${name}, ${colorScheme}`).toEqual([]);
       await page.keyboard.press("Escape");
@@ -90,8 +91,7 @@ test("search, acknowledge, silence, undo and maintenance work by keyboard", asyn
   await keys.press("Space");
   await keys.press("ArrowDown");
   await expect(page.getByRole("link", { name: "pod:shop" })).toBeFocused();
-  await tabTo(page, "Maintenance…");
-  await keys.press("Enter");
+  await page.getByRole("button", { name: "Maintenance" }).press("Enter");
   await expect(page.getByLabel("Duration")).toBeFocused();
   await keys.press("Enter");
   await expect(page.getByText("Maintenance started for pod:cart until")).toBeVisible();
@@ -129,8 +129,8 @@ test("cause, impact, duration, notifications and logs are at most one click away
   await expect(links).toHaveText([/Logs/, /Traces/]);
   const incident = page.url().split("/").at(-1) ?? "";
   for (const command of [
-    ["describe", "database:orders"],
-    ["incidents", "show", incident],
+    ["resource", "get", "database:orders"],
+    ["incident", "get", incident],
   ]) {
     const output = execFileSync(BINARY, ["--server", shop.url, ...command]).toString();
     expect(output).toContain("Traces: https://traces.example/data\n");

@@ -1,4 +1,4 @@
-// Objects on the configuration page, and objects that a file owns.
+// The life cycle that all objects share, and objects that a file owns.
 
 import { expect } from "@playwright/test";
 import { test } from "./nodes";
@@ -6,48 +6,90 @@ import { pageProblems } from "./problems";
 
 test("an admin edits and exports the API's objects, and only views those of a file", async ({ start, page }) => {
   const [node] = await start(1, {
-    alerts: { objectives: [{ name: "fixed", target_percent: 99 }] },
+    status_pages: [{ name: "fixed", selector: "public=yes" }],
     dashboards: [{ name: "fixed", title: "Fixed" }],
   });
   const click = (name: string) => page.getByRole("button", { name, exact: true }).click();
   const dialog = page.getByRole("dialog");
-  await page.goto(`${node.url}/ui/cluster`);
-  await page.getByRole("link", { name: "Configuration" }).click();
-  await expect(page.getByText("Runs this version", { exact: true })).toBeVisible();
-  await expect(page.getByRole("row", { name: /fixed/ })).toHaveText(/Configuration.*node\.yaml.*View…$/);
+  const job = "/api/v1/scrape-jobs/own";
+  await page.goto(`${node.url}/ui/status-pages`);
+  await click("View status page fixed");
+  await expect(dialog).toContainText(/read-only.*node\.yaml/);
+  await page.goto(`${node.url}/ui/dashboards/fixed`);
+  await expect(page.getByText("node.yaml").first()).toBeVisible();
+  await expect(page.getByRole("button", { name: "Edit" })).toHaveCount(0);
 
-  await click("Add rule group…");
-  await dialog.getByLabel("Name").fill("shop");
+  await page.goto(`${node.url}/ui/scrape-jobs`);
+  await click("Add scrape job");
+  await dialog.getByLabel("Name").fill("own");
+  await dialog.getByLabel("Targets").fill(new URL(node.url).host);
   await click("Save");
-  await click("Edit rule group shop");
-  const group = { rules: [{ record: "one", expr: "vector(1)" }] };
-  await dialog.getByLabel("Settings").fill(JSON.stringify({ ...group, interval: "soon" }));
+  await expect(page.getByRole("cell", { name: `${node.url}/metrics` })).toBeVisible();
+  await click("More actions for scrape job own");
+  await page.getByRole("menuitem", { name: "Edit as YAML" }).click();
+  await dialog.getByLabel("Settings").fill("scrape_interval: soon");
   await click("Save");
-  await expect(dialog.getByRole("status")).toContainText("/interval: ");
+  await expect(dialog.getByRole("status")).toContainText("/scrape_interval: ");
   expect(await pageProblems(page)).toEqual([]);
-  await node.request("PUT", "/api/v1/rule-groups/shop", group);
+  await node.request("PUT", job, { ...(await node.request("GET", job)), sample_limit: 12345 });
   await click("Save");
   await expect(dialog).toContainText("Someone else changed");
-  await click("Close");
 
-  await click("Add secret…");
-  await dialog.getByLabel("Name").fill("token");
-  await dialog.getByLabel("Value").fill("key-of-the-test");
-  await dialog.getByLabel("Origins").fill(node.url);
+  await page.reload();
+  await click("Edit scrape job own");
+  await dialog.getByLabel("Interval").selectOption("5m");
   await click("Save");
-  await expect(page.getByRole("row", { name: /token/ })).toContainText("API");
-  expect(await pageProblems(page)).toEqual([]);
-  if (process.env.SCREENSHOT) await page.screenshot({ path: process.env.SCREENSHOT, fullPage: true });
+  await expect(dialog).toBeHidden();
+  expect(await node.request("GET", job)).toMatchObject({ scrape_interval: "5m", sample_limit: 12345 });
 
-  await click("Export as a file…");
-  await expect(dialog.getByLabel("YAML")).toHaveValue(/vector\(1\)/);
+  await page.goto(`${node.url}/ui/configuration`);
+  await expect(page.getByText("Runs this version", { exact: true })).toBeVisible();
+  await click("Export as a file");
+  await expect(dialog.getByLabel("YAML")).toHaveValue(/sample_limit: 12345/);
   await Promise.all([page.waitForEvent("download"), click("Download")]);
-  await click("Close");
-  await click("Delete rule group shop");
-  await click("Delete");
-  await expect(page.getByText("No rule groups.")).toBeVisible();
+});
 
-  await page.goto(`${node.url}/ui/dashboards/fixed`);
-  await expect(page.getByText("This dashboard is read-only")).toContainText("node.yaml");
-  await expect(page.getByRole("button", { name: "Edit" })).toHaveCount(0);
+test("suggestions, menus and dialogs work by keyboard", async ({ start, page }) => {
+  const [node] = await start();
+  await node.declare("service:cart", { labels: { team: "shop" } });
+  const keys = page.keyboard;
+  await page.goto(`${node.url}/ui/secrets`);
+  await page.getByRole("button", { name: "Add secret" }).press("Enter");
+  await expect(page.getByLabel("Name")).toBeFocused();
+  for (const text of ["token", "key-of-the-test", "", node.url]) {
+    await keys.type(text);
+    await keys.press("Tab");
+  }
+  const suggestion = page.getByRole("option", { name: "team=shop" });
+  await keys.type("sh");
+  await expect(suggestion).toBeVisible();
+  await keys.press("Escape");
+  await expect(suggestion).toBeHidden();
+  await keys.type("o");
+  await expect(suggestion).toBeVisible();
+  expect(await pageProblems(page)).toEqual([]);
+  await keys.press("ArrowDown");
+  await expect(suggestion).toHaveAttribute("data-active-item");
+  await keys.press("Enter");
+  await expect(page.getByText("Matches 1 resource")).toBeVisible();
+  await keys.press("Enter");
+  await expect(page.getByRole("row", { name: /token/ })).toContainText("team=shop");
+
+  await page.getByRole("button", { name: "More actions for secret token" }).press("ArrowUp");
+  await expect(page.getByRole("menuitem", { name: "Delete" })).toBeFocused();
+  await keys.press("Enter");
+  await expect(page.getByRole("button", { name: "Close" })).toBeFocused();
+  await keys.press("Tab");
+  await keys.press("Enter");
+  await expect(page.getByText("No secrets yet")).toBeVisible();
+});
+
+test("a specialised view appears once it has data", async ({ start, page }) => {
+  const [node] = await start();
+  await page.goto(`${node.url}/ui/resources`);
+  const tabs = page.getByRole("navigation", { name: "Resources" }).getByRole("link");
+  await expect(tabs).toHaveText(["All resources", "Maintenance"]);
+  await node.declare("service:cart");
+  await node.declare("switch:core", { type: "NETWORK_DEVICE", depends_on: ["service:cart"] });
+  await expect(tabs).toHaveText(["All resources", "Maintenance", "Topology", "Network"]);
 });

@@ -150,7 +150,7 @@ test("a large fleet", async ({ start, page, browser, context }) => {
     polling: 100,
   });
   console.log(`all rows loaded: ${Math.round(await page.evaluate<number>("performance.now()"))} ms`);
-  const menu = (name: string) => () => page.locator("nav a", { hasText: name }).click();
+  const menu = (name: string) => () => page.locator("nav a", { hasText: name }).first().click();
   const acts = {
     typing: () => page.locator("[type=search]").pressSequentially("app17:p1", { delay: 200 }),
     clearing: () =>

@@ -13,7 +13,7 @@ const OTHER_TEAM = "payroll";
 const PASSWORD = " a long password for the test ";
 const PAGES = [
   ...["", "resources", "resources/service:shop", "add", "topology", "network", "actions", "uptime", "capacity"],
-  ...["alerts", "alerts/on-call", "alerts/statistics", "alerts/configuration", "receivers", "status-pages"],
+  ...["alerts", "alerts/on-call", "alerts/statistics", "rules", "rules/edit", "silences", "receivers", "status-pages"],
   ...[
     "analysis",
     "analysis/changes",
@@ -21,7 +21,18 @@ const PAGES = [
     "analysis/scorecard",
     "explore?expr=bellwether_resource_health",
   ],
-  ...["dashboards", "dashboards/system-overview", "kubernetes", "cost", "cluster", "cluster/users"],
+  ...[
+    "dashboards",
+    "dashboards/system-overview",
+    "kubernetes",
+    "cost",
+    "cluster",
+    "users",
+    "secrets",
+    "agents",
+    "scrape-jobs",
+    "maintenance",
+  ],
 ];
 
 test("an invited operator handles the team's incident and shift, and sees no other team", async ({ start, page }) => {
@@ -44,13 +55,13 @@ test("an invited operator handles the team's incident and shift, and sees no oth
   const click = (name: string) => page.getByRole("button", { name, exact: true }).first().click();
   const dialog = page.getByRole("dialog");
 
-  await page.goto(`${node.url}/ui/cluster/users`);
+  await page.goto(`${node.url}/ui/users`);
   await page.getByLabel("Token").fill(node.token);
   await click("Sign in with token");
-  await click("Invite…");
+  await click("Invite user");
   await dialog.getByLabel("Name").fill("ann");
   await dialog.getByLabel("Role").selectOption("operator");
-  await dialog.getByLabel("Selector").fill("team=shop");
+  await dialog.getByLabel("Team").fill("team=shop");
   await click("Create link");
   const link = await dialog.locator("pre").innerText();
   expect(await pageProblems(page)).toEqual([]);
@@ -89,11 +100,13 @@ test("an invited operator handles the team's incident and shift, and sees no oth
   await page.getByRole("link", { name: /service:shop/ }).click();
   await click("Assign to me");
   await click("Acknowledge");
-  await expect(page.getByRole("region", { name: "Summary" })).toContainText(/Acknowledged by\s*ann\s*Assignee\s*ann/);
-  await click("Add note…");
+  await expect(page.getByRole("region", { name: "Responders" })).toContainText(
+    /Acknowledged by\s*ann\s*Assignee\s*ann/,
+  );
+  await click("Add note");
   await dialog.getByLabel("Text").fill("Raise the connection limit");
   await dialog.getByLabel("follow-up").check();
-  await click("Add note");
+  await click("Save");
   await expect(page.getByRole("row", { name: /ann Follow-up Raise the connection limit/ })).toBeVisible();
   await expectOnlyOwnTeam("the incident");
   expect(await pageProblems(page)).toEqual([]);
@@ -102,10 +115,10 @@ test("an invited operator handles the team's incident and shift, and sees no oth
   await page.getByRole("link", { name: "Alerts", exact: true }).click();
   await page.getByRole("link", { name: "On-call" }).click();
   // The second shift is a whole week, whereas the current one may be about to end.
-  await page.getByRole("button", { name: "Take a shift…" }).nth(1).click();
+  await page.getByRole("button", { name: "Override", exact: true }).nth(1).click();
   await dialog.getByLabel("Receiver").selectOption("shop-chat");
   await expectOnlyOwnTeam("the override dialog");
-  await click("Take shift");
+  await click("Save");
   await expect(page.getByText("shop-chat (override)")).toBeVisible();
   expect(await pageProblems(page)).toEqual([]);
   await click("Cancel override");

@@ -19,21 +19,18 @@ export interface NodeState {
   problems: string[];
 }
 
-export const ownerName = ({ managed_by }: Ownership): string =>
-  managed_by === "api" ? "API" : managed_by === "config" ? "Configuration" : managed_by;
-
-/** Appends the object's scope, if it has one, to the description of its owner. */
-export const withScope = (owner: string | undefined, { scope }: Pick<Ownership, "scope">): string =>
-  [owner, scope && `Scope: ${scope}`].filter(Boolean).join(" · ");
-
 /** Returns the toast for a save. It names the nodes that do not run the object; a stale node does run it. */
-export function savedToast(subject: string, { nodes = [] }: { nodes?: NodeState[] }) {
+export function savedToast(
+  subject: string,
+  { nodes = [], warnings = [] }: { nodes?: NodeState[]; warnings?: string[] },
+) {
   const behind = nodes
     .filter(({ state }) => state === "failed" || state === "unreachable")
     .map(({ name, state, problems }) =>
       state === "failed" ? `Node ${name} failed: ${problems.join("; ")}.` : `Node ${name} is unreachable.`,
     );
-  return { text: [`Saved the ${subject}.`, ...behind].join(" "), isError: behind.length > 0 };
+  const problems = [...behind, ...warnings.map((warning) => `Warning: ${warning}`)];
+  return { text: [`Saved the ${subject}.`, ...problems].join(" "), isError: problems.length > 0 };
 }
 
 /** An object with its owner. Its other keys are those that it has in a file. */

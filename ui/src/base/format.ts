@@ -106,7 +106,4 @@ export function typeName(type: string, amount = 1): string {
   return amount === 1 ? name : `${name}s`;
 }
 
-/** Returns the text of a link to a resource. The id of a device or port has an address, which says less than its name. */
-export const linkText = (id: string, type: string, name: string): string => (type.startsWith("NETWORK_") ? name : id);
-
 export const capitalize = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1).toLowerCase();

@@ -27,6 +27,8 @@ export function Combobox({ label, hint, error, value, onChange, options, isList,
     .slice(0, MAX_SUGGESTIONS);
   const isExpanded = isOpen && suggestions.length > 0;
   const pressed = (event: KeyboardEvent<HTMLInputElement>) => {
+    // The key has already chosen a suggestion.
+    if (event.defaultPrevented) return;
     if (event.key === "Enter" && !isExpanded) {
       // The library ignores Enter while it is open, even without suggestions.
       event.preventDefault();

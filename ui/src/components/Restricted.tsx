@@ -1,5 +1,5 @@
 import { usePermissions } from "../api/session";
-import { Heading, Hint } from "./layout";
+import { Empty, Heading } from "./layout";
 
 /** Replaces a page that the user may not open, and says which permission it needs. */
 export function Restricted({ title, needs }: { title: string; needs: string }) {
@@ -7,7 +7,13 @@ export function Restricted({ title, needs }: { title: string; needs: string }) {
   return (
     <>
       <Heading title={title} />
-      {caller ? <Hint>This page needs {needs}.</Hint> : <p className="muted loading">Loading…</p>}
+      {caller ? (
+        <div className="card">
+          <Empty title="You cannot open this page">It needs {needs}.</Empty>
+        </div>
+      ) : (
+        <p className="muted loading">Loading…</p>
+      )}
     </>
   );
 }

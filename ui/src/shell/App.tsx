@@ -7,7 +7,7 @@ import { useQuery } from "../api/useQuery";
 import { useShortcut } from "../base/shortcuts";
 import { useStore } from "../base/store";
 import { NameDialog } from "../components/incidentActions";
-import { Heading, Hint, Warning } from "../components/layout";
+import { Empty, Heading, Warning } from "../components/layout";
 import { Toasts, undoLast } from "../components/toasts";
 import { connect } from "../live/situation";
 import { Overview } from "../pages/overview/Overview";
@@ -38,8 +38,16 @@ const Dashboard = lazy(() => import("../pages/dashboards/Dashboard"));
 const Kubernetes = lazy(() => import("../pages/kubernetes/Kubernetes"));
 const Cost = lazy(() => import("../pages/cost/Cost"));
 const Cluster = lazy(() => import("../pages/cluster/Cluster"));
-const Configuration = lazy(() => import("../pages/configuration/Configuration"));
+const Configuration = lazy(() => import("../pages/settings/Configuration"));
 const Users = lazy(() => import("../pages/users/Users"));
+const Tokens = lazy(() => import("../pages/users/Tokens"));
+const Secrets = lazy(() => import("../pages/settings/Secrets"));
+const Agents = lazy(() => import("../pages/settings/Agents"));
+const ScrapeJobs = lazy(() => import("../pages/settings/ScrapeJobs"));
+const MaintenancePage = lazy(() => import("../pages/resources/MaintenancePage"));
+const Rules = lazy(() => import("../pages/rules/Rules"));
+const RuleEditor = lazy(() => import("../pages/rules/RuleEditor"));
+const Silences = lazy(() => import("../pages/alerts/Silences"));
 
 connect();
 
@@ -92,7 +100,6 @@ function Pages() {
             <Route path="/alerts" component={Alerts} />
             <Route path="/alerts/on-call" component={OnCall} />
             <Route path="/alerts/statistics" component={Statistics} />
-            <Route path="/alerts/configuration" component={Configuration} />
             <Route path="/receivers" component={Receivers} />
             <Route path="/incidents/:id">{({ id }) => <Incident id={id} />}</Route>
             <Route path="/actions" component={Actions} />
@@ -106,13 +113,26 @@ function Pages() {
             <Route path="/kubernetes/:id?">{({ id }) => <Kubernetes cluster={id && decodeReserved(id)} />}</Route>
             <Route path="/cost" component={Cost} />
             <Route path="/cluster" component={Cluster} />
-            <Route path="/cluster/configuration" component={Configuration} />
-            <Route path="/cluster/users" component={Users} />
+            <Route path="/configuration" component={Configuration} />
+            <Route path="/users" component={Users} />
+            <Route path="/tokens" component={Tokens} />
+            <Route path="/secrets" component={Secrets} />
+            <Route path="/agents" component={Agents} />
+            <Route path="/scrape-jobs" component={ScrapeJobs} />
+            <Route path="/maintenance" component={MaintenancePage} />
+            <Route path="/rules" component={Rules} />
+            <Route path="/rules/edit" component={RuleEditor} />
+            <Route path="/silences" component={Silences} />
             <Route>
               <Heading title="Page not found" />
-              <Hint>
-                <Link href="/">Go to the overview</Link>
-              </Hint>
+              <Empty
+                title="There is nothing at this address"
+                action={
+                  <Link href="/" className="button primary">
+                    Go to the overview
+                  </Link>
+                }
+              />
             </Route>
           </Switch>
         </Suspense>

@@ -1,6 +1,5 @@
 import { type KeyboardEvent, useState } from "react";
 import { Link, useLocation } from "wouter";
-import { usePermissions } from "../api/session";
 import type { Health } from "../api/types";
 import { buildUrl, resourcePage } from "../base/url";
 import { HealthIcon } from "../components/health";
@@ -9,32 +8,24 @@ import { useFleet } from "../live/fleet";
 import type { Section } from "./sections";
 
 const MAX_RESULTS = 10;
-const SUBPAGES: Section[] = [
-  { path: "/receivers", name: "Receivers" },
-  { path: "/alerts/on-call", name: "On-call" },
-  { path: "/alerts/statistics", name: "Incident statistics" },
-  { path: "/analysis/changes", name: "What changed?" },
-  { path: "/analysis/doctor", name: "Doctor" },
-  { path: "/alerts/configuration", name: "Configuration", needs: "canWrite" },
-  { path: "/cluster/users", name: "Users", needs: "canConfigure" },
-];
 
 /** Command palette for jumping to a page or a resource. */
 export function CommandPalette({ sections, close }: { sections: Section[]; close: () => void }) {
   const [[typed, setTyped], [, navigate], { rows, staleReason }] = [useState(""), useLocation(), useFleet()];
-  const permissions = usePermissions();
-  const subpages = SUBPAGES.filter(({ needs }) => !needs || permissions[needs]);
+  const pages = sections.flatMap(({ name: section, tabs }) =>
+    tabs.map(({ path, name }) => ({ path, name: name === section ? name : `${section} › ${name}` })),
+  );
   const words = typed.toLowerCase().split(/\s+/).filter(Boolean);
   const matchesInput = (text: string) => words.every((word) => text.includes(word));
-  const results: { path: string; name: string; health?: Health }[] = [...sections, ...subpages].filter(({ name }) =>
+  const results: { path: string; name: string; id?: string; health?: Health }[] = pages.filter(({ name }) =>
     matchesInput(name.toLowerCase()),
   );
   if (words.length > 0) {
     const matches = rows.filter((row) => matchesInput(row.text));
     // Rank shorter ids first, as they match the input most closely.
     const nearest = matches.slice(0, 2000).sort((a, b) => a.text.length - b.text.length);
-    for (const { resource_id: id, health_status: health } of nearest.slice(0, MAX_RESULTS)) {
-      results.push({ path: resourcePage(id), name: id, health: staleReason ? undefined : health });
+    for (const { resource_id: id, name, health_status: health } of nearest.slice(0, MAX_RESULTS)) {
+      results.push({ path: resourcePage(id), name, id, health: staleReason ? undefined : health });
     }
     results.push({ path: buildUrl("/resources", { q: typed }), name: `All resources matching “${typed}”` });
   }
@@ -59,11 +50,12 @@ export function CommandPalette({ sections, close }: { sections: Section[]; close
         onKeyDown={pressed}
       />
       <ul className="results">
-        {results.map(({ path, name, health }) => (
+        {results.map(({ path, name, id, health }) => (
           <li key={path}>
             <Link href={path} className="with-icon" onClick={close} onKeyDown={pressed}>
               {health && <HealthIcon health={health} />}
               {name}
+              {id !== name && <span className="muted">{id}</span>}
             </Link>
           </li>
         ))}

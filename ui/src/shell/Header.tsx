@@ -1,13 +1,14 @@
+import { CircleUser, Menu, Search } from "lucide-react";
 import { useEffect, useState } from "react";
 import { Link, useLocation } from "wouter";
-import { useHasActions } from "../api/actions";
 import { usePermissions } from "../api/session";
 import { useShortcut } from "../base/shortcuts";
 import { HealthIcon } from "../components/health";
 import { useOverallStatus } from "../live/situation";
 import { CommandPalette } from "./CommandPalette";
-import { Settings } from "./Settings";
-import { SECTIONS } from "./sections";
+import { Preferences } from "./Preferences";
+import { tabAt, useSections } from "./sections";
+import { Tabs } from "./Tabs";
 
 function Brand() {
   const { health, headline } = useOverallStatus();
@@ -23,13 +24,12 @@ function Brand() {
 }
 
 export function Header() {
-  const [[path], permissions, hasActions] = [useLocation(), usePermissions(), useHasActions()];
-  const [open, setOpen] = useState<"menu" | "palette" | "settings">();
-  const sections = SECTIONS.filter(
-    ({ path, needs }) => (hasActions || path !== "/actions") && (!needs || permissions[needs]),
-  );
+  const [path] = useLocation();
+  const { caller } = usePermissions();
+  const sections = useSections();
+  const [open, setOpen] = useState<"menu" | "palette" | "preferences">();
   const close = () => setOpen(undefined);
-  useShortcut("?", () => setOpen("settings"));
+  useShortcut("?", () => setOpen("preferences"));
   useEffect(() => {
     const pressed = (event: KeyboardEvent) => {
       if (event.key !== "k" || !(event.ctrlKey || event.metaKey)) return;
@@ -39,36 +39,55 @@ export function Header() {
     addEventListener("keydown", pressed);
     return () => removeEventListener("keydown", pressed);
   }, []);
-  const currentSection = `/${path.split("/")[1]}`.replace(/^\/(incidents|receivers)$/, "/alerts");
+  const currentTab = tabAt(path);
+  const current = sections.find(({ tabs }) => tabs.some((tab) => tab === currentTab));
   return (
-    <header className="top">
-      <a className="skip" href="#page">
-        Skip to main content
-      </a>
-      <Brand />
-      <button
-        type="button"
-        className="plain menu"
-        aria-expanded={open === "menu"}
-        onClick={() => setOpen(open === "menu" ? undefined : "menu")}
-      >
-        Menu
-      </button>
-      <nav aria-label="Main" className={open === "menu" ? "open" : undefined}>
-        {sections.map(({ path, name }) => (
-          <Link key={path} href={path} aria-current={path === currentSection ? "page" : undefined} onClick={close}>
-            {name}
-          </Link>
-        ))}
-      </nav>
-      <button type="button" className="plain search" onClick={() => setOpen("palette")}>
-        Search <kbd>Ctrl K</kbd>
-      </button>
-      <button type="button" className="plain account" onClick={() => setOpen("settings")}>
-        {permissions.caller?.name || "Settings"}
-      </button>
+    <header className="site-header">
+      <div className="top">
+        <a className="skip" href="#page">
+          Skip to main content
+        </a>
+        <Brand />
+        <button
+          type="button"
+          className="icon-button menu"
+          aria-label="Menu"
+          aria-expanded={open === "menu"}
+          onClick={() => setOpen(open === "menu" ? undefined : "menu")}
+        >
+          <Menu />
+        </button>
+        <nav aria-label="Main" className={open === "menu" ? "open" : undefined}>
+          {sections.map((section) => (
+            <Link
+              key={section.name}
+              href={section.tabs[0]?.path ?? "/"}
+              aria-current={section === current || undefined}
+              onClick={close}
+            >
+              <section.icon />
+              {section.name}
+            </Link>
+          ))}
+        </nav>
+        <button type="button" className="search" aria-label="Search" onClick={() => setOpen("palette")}>
+          <Search />
+          <span>Search</span>
+          <kbd>Ctrl K</kbd>
+        </button>
+        <button
+          type="button"
+          className="account"
+          aria-label={caller?.name || "Preferences"}
+          onClick={() => setOpen("preferences")}
+        >
+          <CircleUser />
+          <span>{caller?.name || "Preferences"}</span>
+        </button>
+      </div>
+      {current && <Tabs section={current} current={currentTab} />}
       {open === "palette" && <CommandPalette sections={sections} close={close} />}
-      {open === "settings" && <Settings close={close} />}
+      {open === "preferences" && <Preferences close={close} />}
     </header>
   );
 }

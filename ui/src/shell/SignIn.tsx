@@ -64,7 +64,7 @@ export function SignIn() {
   // The shared stream resumes once another tab has signed in.
   useEffect(() => liveState.subscribe(() => liveState.get().rejection ?? location.reload()), []);
   return (
-    <main className="sign-in">
+    <main className="sign-in card">
       <h1>Sign in to Bellwether</h1>
       {hasProvider && (
         <button type="button" className="primary" onClick={redirectToProvider}>
@@ -86,7 +86,7 @@ export function SignIn() {
         </label>
       </Form>
       <p className="muted">
-        An administrator can invite you or reset your password under Cluster › Users, or create a token with{" "}
+        An administrator can invite you or reset your password under Settings › Users, or create a token with{" "}
         <code>bellwether token create --role viewer NAME</code>.
       </p>
     </main>

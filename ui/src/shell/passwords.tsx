@@ -47,7 +47,7 @@ export function SetPassword() {
     location.replace(`${ROOT}/ui/`);
   };
   return (
-    <main className="sign-in">
+    <main className="sign-in card">
       <h1>Set your password</h1>
       {key ? (
         <Form action="Set password and sign in" submit={submit}>

@@ -38,7 +38,7 @@ export default function YamlEditor({ kind, object, close, isReadOnly }: Props) {
     );
   }
   const hint = text.includes("***")
-    ? "Saved credentials are never shown. Replace each *** with its value."
+    ? "Saved credentials are never shown. If you change the entry that has one, replace its *** with the value."
     : "The same keys as in a configuration file, without the name.";
   return (
     <ObjectForm {...{ kind, object, close }} settings={(field) => parseSettings(field("settings"))} isComplete wide>

@@ -1,4 +1,3 @@
-import { Link } from "wouter";
 import { INFRASTRUCTURE } from "../../api/client";
 import type { ClusterGroup as Group, Cluster as Members, ClusterNode as Node, Sink, Source } from "../../api/schemas";
 import { usePermissions } from "../../api/session";
@@ -79,7 +78,7 @@ function Nodes({ members: { nodes, node_id: own, meta, shards, moves } }: { memb
 }
 
 function ClusterState() {
-  const { caller, canConfigure } = usePermissions();
+  const { caller } = usePermissions();
   const members = useQuery<Members>("/api/v1/cluster", 3);
   const sinks = useQuery<Sink[]>("/api/v1/sinks", 10);
   const sources = useQuery<Source[]>(`${INFRASTRUCTURE}/sources?consistency=stale`, 15);
@@ -93,10 +92,7 @@ function ClusterState() {
   };
   return (
     <>
-      <Heading title={`Cluster ${members.data?.name ?? ""}`.trim()}>
-        {canConfigure && caller?.id && <Link href="/cluster/users">Users</Link>}
-        {canConfigure && <Link href="/cluster/configuration">Configuration</Link>}
-      </Heading>
+      <Heading title={`Cluster ${members.data?.name ?? ""}`.trim()} />
       <QueryView query={members}>{(all) => <Nodes members={all} />}</QueryView>
       <CheckCoverage />
       <Card title="Discovery sources">

@@ -1,15 +1,17 @@
-import { useState } from "react";
+import { ExternalLink } from "lucide-react";
+import { type ReactNode, useState } from "react";
 import { ROOT, write } from "../../api/client";
+import { type Ownership, useObjects } from "../../api/objects";
 import type { StatusIncident, StatusPage } from "../../api/schemas";
 import { usePermissions } from "../../api/session";
-import { useQuery } from "../../api/useQuery";
 import { capitalize, formatTimestamp } from "../../base/format";
-import { ConfigurationLink } from "../../components/ConfigurationLink";
-import { Card, Dialog, Heading, Hint, QueryView, Warning } from "../../components/layout";
-import { Form } from "../../components/toasts";
+import { ConfirmDialog } from "../../components/ConfirmDialog";
+import { Badge, Card, Empty, Heading, Hint, QueryView, Warning } from "../../components/layout";
+import { Owner } from "../../components/objects/Owner";
+import { useObjectActions } from "../../components/objects/useObjectActions";
+import { PAGE_KIND, PageForm } from "./PageForm";
 import { STATUS_PAGES, UpdateDialog } from "./UpdateDialog";
-
-const EXAMPLE = "status_pages:\n  - name: shop\n    title: Shop status\n    selector: public=yes";
+import "../../styles/status-pages.css";
 
 function Incident({ page, incident }: { page: StatusPage; incident: StatusIncident }) {
   const [edited, setEdited] = useState<StatusIncident>();
@@ -22,10 +24,10 @@ function Incident({ page, incident }: { page: StatusPage; incident: StatusIncide
         {canWrite && (
           <>
             <button type="button" onClick={() => setEdited(incident)}>
-              Update…
+              Update
             </button>
             <button type="button" onClick={() => setDeleting(true)}>
-              Delete…
+              Delete
             </button>
           </>
         )}
@@ -40,22 +42,19 @@ function Incident({ page, incident }: { page: StatusPage; incident: StatusIncide
       ))}
       {edited && <UpdateDialog page={page} incident={edited} close={() => setEdited(undefined)} />}
       {isDeleting && (
-        <Dialog title="Delete this incident?" close={() => setDeleting(false)}>
-          <Form
-            action="Delete incident"
-            submit={() => write("DELETE", `${STATUS_PAGES}/${page.name}/incidents/${incident.id}`)}
-          >
-            <Hint>
-              This permanently removes it from the public page. To end it, post an update with the state Resolved.
-            </Hint>
-          </Form>
-        </Dialog>
+        <ConfirmDialog
+          title="Delete this incident?"
+          confirm={() => write("DELETE", `${STATUS_PAGES}/${page.name}/incidents/${incident.id}`)}
+          close={() => setDeleting(false)}
+        >
+          This permanently removes it from the public page. To end it, post an update with the state Resolved.
+        </ConfirmDialog>
       )}
     </article>
   );
 }
 
-function Page({ page }: { page: StatusPage }) {
+function Page({ page, actions }: { page: StatusPage; actions: ReactNode }) {
   const [showsBadges, setShowsBadges] = useState(false);
   const [isPosting, setPosting] = useState(false);
   const { canWrite } = usePermissions();
@@ -63,12 +62,16 @@ function Page({ page }: { page: StatusPage }) {
   const badge = (name: string) => `${url}/badge/${encodeURIComponent(name)}.svg`;
   const tools = (
     <>
-      <a href={url}>Public page</a>
+      <Owner object={page} />
+      <a href={url} className="button">
+        <ExternalLink /> Public page
+      </a>
       {canWrite && (
-        <button type="button" className="primary" onClick={() => setPosting(true)}>
-          New incident…
+        <button type="button" onClick={() => setPosting(true)}>
+          New incident
         </button>
       )}
+      {actions}{" "}
     </>
   );
   return (
@@ -76,6 +79,11 @@ function Page({ page }: { page: StatusPage }) {
       {page.warnings.map((warning) => (
         <Warning key={warning}>Warning: {warning}</Warning>
       ))}
+      <p className="badges">
+        {page.components.map((name) => (
+          <Badge key={name}>{name}</Badge>
+        ))}
+      </p>
       {page.incidents.length === 0 && <Hint>No incidents were published in the last 90 days.</Hint>}
       {page.incidents.map((incident) => (
         <Incident key={incident.id} page={page} incident={incident} />
@@ -96,26 +104,25 @@ function Page({ page }: { page: StatusPage }) {
 }
 
 export default function StatusPages() {
-  const query = useQuery<StatusPage[]>(STATUS_PAGES, 30);
+  const query = useObjects<StatusPage & Ownership>(PAGE_KIND);
+  const { addButton, actions, dialog } = useObjectActions(PAGE_KIND, PageForm);
   return (
     <>
-      <Heading title="Status pages" />
+      <Heading title="Status pages">{!!query.data?.length && addButton}</Heading>
       <QueryView query={query}>
         {(pages) =>
           pages.length > 0 ? (
-            pages.map((page) => <Page key={page.name} page={page} />)
+            pages.map((page) => <Page key={page.name} page={page} actions={actions(page)} />)
           ) : (
-            <Card title="No status page is configured">
-              <Hint>
-                A status page shows chosen resources to anyone, without sign-in. Label some resources with public=yes.
-                An operator can then add a page under <ConfigurationLink />, or add this to a configuration file and
-                reload.
-              </Hint>
-              <pre>{EXAMPLE}</pre>
-            </Card>
+            <div className="card">
+              <Empty title="No status pages yet" action={addButton}>
+                A status page shows the health of the resources that you choose to anyone, without sign-in.
+              </Empty>
+            </div>
           )
         }
       </QueryView>
+      {dialog}
     </>
   );
 }

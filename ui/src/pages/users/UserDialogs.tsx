@@ -1,9 +1,11 @@
 import { write } from "../../api/client";
-import { capitalize, formatTimestamp } from "../../base/format";
+import { formatTimestamp } from "../../base/format";
 import { encodeSegment } from "../../base/url";
+import { TextField } from "../../components/fields";
 import { Dialog, Hint } from "../../components/layout";
 import { Snippet } from "../../components/Snippet";
 import { Form, showToast } from "../../components/toasts";
+import { AccessFields } from "./access";
 
 export interface User {
   name: string;
@@ -21,7 +23,6 @@ export interface PasswordLink {
 
 export const USERS = "/api/v1/users";
 export const userPath = (name: string) => `${USERS}/${encodeSegment(name)}`;
-const ROLES = ["viewer", "reporter", "operator", "admin"];
 
 interface EditProps {
   /** The user to change. Without one, the dialog invites a user. */
@@ -42,34 +43,10 @@ export function EditDialog({ user, showLink, close }: EditProps) {
     close();
   };
   return (
-    <Dialog title={user ? `Change ${user.name}` : "Invite a user"} close={close}>
+    <Dialog title={user ? `Edit user ${user.name}` : "Invite user"} close={close}>
       <Form action={user ? "Save" : "Create link"} submit={submit}>
-        {!user && (
-          <label>
-            Name
-            <input name="name" required pattern=".*\S.*" maxLength={100} autoComplete="off" autoCapitalize="none" />
-          </label>
-        )}
-        <label>
-          Role
-          <select name="role" defaultValue={user?.role ?? "viewer"}>
-            {ROLES.map((role) => (
-              <option key={role} value={role}>
-                {capitalize(role)}
-              </option>
-            ))}
-          </select>
-        </label>
-        <label>
-          Selector (empty for all teams, and for admins)
-          <input
-            name="selector"
-            placeholder="team=shop"
-            defaultValue={user?.selector}
-            autoComplete="off"
-            autoCapitalize="none"
-          />
-        </label>
+        {!user && <TextField label="Name" name="name" required pattern=".*\S.*" maxLength={100} />}
+        <AccessFields current={user} />
       </Form>
     </Dialog>
   );
@@ -85,16 +62,6 @@ export function LinkDialog({ name, link, close }: { name: string; link: Password
           {formatTimestamp(link.link_expires_at)}, and is not shown again.
         </Hint>
       </div>
-    </Dialog>
-  );
-}
-
-export function DeleteDialog({ name, close }: { name: string; close: () => void }) {
-  return (
-    <Dialog title={`Delete ${name}?`} close={close}>
-      <Form action="Delete" submit={() => write("DELETE", userPath(name)).then(close)}>
-        <p>The user loses access at once. This cannot be undone.</p>
-      </Form>
     </Dialog>
   );
 }

@@ -1,13 +1,15 @@
+import { Plus } from "lucide-react";
 import { type ReactNode, useState } from "react";
 import { write } from "../../api/client";
-import { usePermissions } from "../../api/session";
 import { useQuery } from "../../api/useQuery";
 import { capitalize } from "../../base/format";
-import { Heading, QueryView, Table } from "../../components/layout";
-import { Restricted } from "../../components/Restricted";
+import { ConfirmDialog } from "../../components/ConfirmDialog";
+import { Empty, Heading, QueryView, Table } from "../../components/layout";
+import { Menu } from "../../components/Menu";
 import { runAction } from "../../components/toasts";
 import { Approvals } from "./Approvals";
-import { DeleteDialog, EditDialog, LinkDialog, type PasswordLink, USERS, type User, userPath } from "./UserDialogs";
+import { AccessPage } from "./access";
+import { EditDialog, LinkDialog, type PasswordLink, USERS, type User, userPath } from "./UserDialogs";
 
 async function toggleDisabled({ name, role, selector, disabled, version }: User) {
   await write("PUT", userPath(name), { role, selector, disabled: !disabled, version });
@@ -25,39 +27,50 @@ function UserList() {
     showLink(name, await (await write("POST", `${userPath(name)}/link`)).json());
     return { text: `Created a link for ${name}.` };
   };
-  const actions = (user: User) => {
-    const button = (text: string, onClick: () => void) => (
-      <button type="button" aria-label={`${text} ${user.name}`} onClick={onClick}>
-        {text}
+  const askToDelete = ({ name }: User) =>
+    setDialog(
+      <ConfirmDialog title={`Delete user ${name}?`} confirm={() => write("DELETE", userPath(name))} close={close}>
+        The user loses access at once. This cannot be undone.
+      </ConfirmDialog>,
+    );
+  const actions = (user: User) => (
+    <span className="tools row-actions">
+      <button type="button" aria-label={`Edit user ${user.name}`} onClick={() => edit(user)}>
+        Edit
       </button>
-    );
-    return (
-      <span className="tools receiver-actions">
-        {button("Change…", () => edit(user))}
-        {!user.disabled && button("New link", () => runAction(() => createLink(user.name)))}
-        {button(user.disabled ? "Enable" : "Disable", () => runAction(() => toggleDisabled(user)))}
-        {button("Delete…", () => setDialog(<DeleteDialog name={user.name} close={close} />))}
-      </span>
-    );
-  };
+      <Menu
+        label={`More actions for user ${user.name}`}
+        items={[
+          !user.disabled && { name: "New password link", select: () => runAction(() => createLink(user.name)) },
+          { name: user.disabled ? "Enable" : "Disable", select: () => runAction(() => toggleDisabled(user)) },
+          { name: "Delete", select: () => askToDelete(user) },
+        ]}
+      />
+    </span>
+  );
+  const invite = (
+    <button type="button" className="primary" onClick={() => edit()}>
+      <Plus /> Invite user
+    </button>
+  );
   return (
     <>
-      <Heading title="Users">
-        <button type="button" className="primary" onClick={() => edit()}>
-          Invite…
-        </button>
-      </Heading>
+      <Heading title="Users">{!!query.data?.items.length && invite}</Heading>
       <section className="card" aria-label="Users">
         <QueryView query={query}>
           {({ items }) => (
             <Table
               rows={items}
               id={({ name }) => name}
-              emptyText="No user has been invited. Tokens and users of single sign-on are not listed here."
+              empty={
+                <Empty title="No users yet" action={invite}>
+                  An invited colleague gets a link to choose a password. Users of single sign-on need no invitation.
+                </Empty>
+              }
               columns={[
                 { name: "Name", cell: ({ name }) => <b>{name}</b> },
                 { name: "Role", cell: ({ role }) => capitalize(role) },
-                { name: "Selector", kind: "wide", cell: ({ selector }) => selector || "All teams" },
+                { name: "Team", kind: "wide", cell: ({ selector }) => selector || "All teams" },
                 { name: "State", cell: ({ state }) => capitalize(state) },
                 { name: "Actions", cell: actions },
               ]}
@@ -72,9 +85,9 @@ function UserList() {
 }
 
 export default function Users() {
-  const { caller, canConfigure } = usePermissions();
-  if (!canConfigure) return <Restricted title="Users" needs="the admin role for all resources" />;
-  if (!caller?.id)
-    return <Restricted title="Users" needs="authentication, which the configuration's key auth enables" />;
-  return <UserList />;
+  return (
+    <AccessPage title="Users">
+      <UserList />
+    </AccessPage>
+  );
 }

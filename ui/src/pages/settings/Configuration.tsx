@@ -9,8 +9,6 @@ import { HealthIcon } from "../../components/health";
 import { Card, Dialog, Heading, Hint, QueryView, Table, Warning } from "../../components/layout";
 import { Restricted } from "../../components/Restricted";
 import { withCode } from "../../components/withCode";
-import { KINDS } from "./kinds";
-import { Objects } from "./Objects";
 
 type Active = ClusterConfiguration & { nodes: NodeState[]; warnings: string[]; conflicts: string[] };
 
@@ -66,7 +64,7 @@ function ActiveVersion({ active }: { active: Active }) {
 function ExportDialog({ close }: { close: () => void }) {
   const query = useQuery<{ yaml: string; omitted: string[] }>("/api/v1/config/export", Infinity);
   return (
-    <Dialog title="Export as a file" close={close}>
+    <Dialog title="Export as a file" close={close} wide>
       <QueryView query={query}>
         {({ yaml, omitted }) => (
           <div className="form">
@@ -93,27 +91,20 @@ function ExportDialog({ close }: { close: () => void }) {
 }
 
 export default function Configuration() {
-  const { canWrite, canConfigure } = usePermissions();
+  const { canConfigure } = usePermissions();
   const active = useQuery<Active>(canConfigure ? "/api/v1/config" : null, 15);
   const [isExporting, setExporting] = useState(false);
-  if (!canWrite) return <Restricted title="Configuration" needs="the operator or admin role" />;
+  if (!canConfigure) return <Restricted title="Configuration" needs="the admin role" />;
   return (
     <>
       <Heading title="Configuration">
-        {canConfigure && (
-          <button type="button" onClick={() => setExporting(true)}>
-            Export as a file…
-          </button>
-        )}
+        <button type="button" onClick={() => setExporting(true)}>
+          Export as a file
+        </button>
       </Heading>
-      {canConfigure && (
-        <Card title="Active version">
-          <QueryView query={active}>{(data) => <ActiveVersion active={data} />}</QueryView>
-        </Card>
-      )}
-      {KINDS.filter((kind) => canConfigure || !kind.isClusterWide).map((kind) => (
-        <Objects key={kind.plural} kind={kind} />
-      ))}
+      <Card title="Active version">
+        <QueryView query={active}>{(data) => <ActiveVersion active={data} />}</QueryView>
+      </Card>
       {isExporting && <ExportDialog close={() => setExporting(false)} />}
     </>
   );

@@ -16,10 +16,10 @@ const SHORTCUTS = {
   a: "Acknowledge the focused incident",
   m: "Silence the focused incident for 1 hour",
   u: "Undo the last action",
-  "?": "Show settings and shortcuts",
+  "?": "Show preferences and shortcuts",
 };
 
-export function Settings({ close }: { close: () => void }) {
+export function Preferences({ close }: { close: () => void }) {
   const [{ caller }, colours, shortcuts, name] = [
     usePermissions(),
     useStore(theme),
@@ -29,7 +29,7 @@ export function Settings({ close }: { close: () => void }) {
   const [isChangingPassword, setChangingPassword] = useState(false);
   if (caller && isChangingPassword) return <PasswordDialog name={caller.name} close={close} />;
   return (
-    <Dialog title="Settings" close={close}>
+    <Dialog title="Preferences" close={close}>
       <div className="form">
         {caller?.id ? (
           <>
@@ -38,7 +38,7 @@ export function Settings({ close }: { close: () => void }) {
             />
             {caller.has_password && (
               <button type="button" onClick={() => setChangingPassword(true)}>
-                Change password…
+                Change password
               </button>
             )}
             <button type="button" onClick={() => runAction(signOut)}>

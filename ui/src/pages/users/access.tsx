@@ -1,0 +1,64 @@
+// What the pages of users and tokens share.
+
+import { type ReactNode, useState } from "react";
+import { usePermissions } from "../../api/session";
+import { capitalize } from "../../base/format";
+import { SelectField } from "../../components/fields";
+import { Empty, Heading } from "../../components/layout";
+import { Restricted } from "../../components/Restricted";
+import { SelectorField } from "../../components/SelectorField";
+import { Snippet } from "../../components/Snippet";
+
+const ROLES: Record<string, string> = {
+  viewer: "Reads resources, alerts, metrics and reports.",
+  reporter: "Sends results, samples and alerts, and reads nothing.",
+  operator: "Also manages checks, rules and receivers, and handles incidents.",
+  admin: "Manages everything, including users and the cluster, for all teams.",
+};
+const ROLE_NAMES = Object.fromEntries(Object.keys(ROLES).map((role) => [role, capitalize(role)]));
+
+/** The form fields `role` and `selector`. */
+export function AccessFields({ current }: { current?: { role: string; selector: string } }) {
+  const [role, setRole] = useState(current?.role ?? "viewer");
+  // Kept here, so that looking at the admin role does not clear it.
+  const [selector, setSelector] = useState(current?.selector ?? "");
+  return (
+    <>
+      <SelectField
+        label="Role"
+        name="role"
+        hint={ROLES[role]}
+        options={ROLE_NAMES}
+        value={role}
+        onChange={({ target }) => setRole(target.value)}
+      />
+      {role !== "admin" && (
+        <SelectorField
+          label="Team"
+          name="selector"
+          hint="Leave it empty for all teams."
+          value={selector}
+          onChange={setSelector}
+        />
+      )}
+    </>
+  );
+}
+
+/** Shows a page only to an admin of a cluster with authentication. */
+export function AccessPage({ title, children }: { title: string; children: ReactNode }) {
+  const { caller, canConfigure } = usePermissions();
+  if (!canConfigure) return <Restricted title={title} needs="the admin role" />;
+  if (caller?.id) return children;
+  return (
+    <>
+      <Heading title={title} />
+      <div className="card">
+        <Empty title="Sign-in is off" action={<Snippet name="Setting" text="auth: {}" hidesName />}>
+          Everyone who reaches this node is an admin. Add this line to each node's file and restart it. Then invite
+          yourself on a node with <code>bellwether user create NAME --role admin</code>.
+        </Empty>
+      </div>
+    </>
+  );
+}
