@@ -44,6 +44,14 @@ pub struct Channel {
     pub scope: Scope,
 }
 
+impl Channel {
+    /// Returns its kind, such as `slack`.
+    #[must_use]
+    pub fn kind(&self) -> &str {
+        self.name.rsplit(['/', '[']).nth(1).unwrap_or_default()
+    }
+}
+
 /// A point in time on both the log clock and the wall clock.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Now {
@@ -110,6 +118,12 @@ impl DispatchConfig {
             let scope = self.scope_of(next);
             scope.is_all() || own.contains(scope)
         })
+    }
+
+    /// Returns the receivers and schedules that a route leads to directly.
+    #[must_use]
+    pub fn directly_routed(&self) -> BTreeSet<&str> {
+        self.routing.routes.iter().map(|route| route.receiver.as_str()).collect()
     }
 
     /// Returns the receivers and schedules that some route leads to, directly or indirectly.

@@ -11,6 +11,7 @@ mod group;
 mod identity;
 mod inhibit;
 mod mute;
+mod preview;
 mod raise;
 mod recipients;
 mod requests;
@@ -34,6 +35,7 @@ pub use explain::Explanation;
 pub use group::{Group, digest};
 pub use inhibit::Inhibitors;
 pub use mute::MuteReason;
+pub use preview::{Preview, PreviewReceiver, PreviewRoute, PreviewStep, Previewer};
 pub use recipients::Recipient;
 pub use requests::{Acknowledgement, LeaderRequest};
 

@@ -35,6 +35,9 @@ pub struct Incident {
     pub title: String,
     /// The severity of that alert.
     pub severity: String,
+    /// The [`crate::rules::Rule::origin`] of that alert, if a rule raised it. Version 0.3.0 does not store this.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub rule: Option<String>,
     /// Time at which the first alert fired.
     pub started: WallTime,
     /// Time at which the last alert was resolved.
@@ -157,6 +160,7 @@ impl Incident {
         if self.title.is_empty() || Level::of(alert.label("severity")) > Level::of(&self.severity) {
             (self.title, self.severity) =
                 (format!("{:.300}", alert.summary()), alert.label("severity").to_owned());
+            self.rule = alert.origin.starts_with("rule/").then(|| alert.origin.clone());
         }
     }
 

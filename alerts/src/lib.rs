@@ -36,8 +36,8 @@ pub use alert::{
 pub use config::{Channel, DispatchConfig, Now};
 pub use dispatcher::{
     Acknowledgement, Changes, Dispatcher, Explanation, Group, Inhibitors, LeaderRequest,
-    MAX_ALERTS, MAX_INCIDENTS, MuteReason, Notification, Outcome, Receipt, Recipient, digest,
-    records,
+    MAX_ALERTS, MAX_INCIDENTS, MuteReason, Notification, Outcome, Preview, PreviewReceiver,
+    PreviewRoute, PreviewStep, Previewer, Receipt, Recipient, digest, records,
 };
 pub use escalation::{EscalationConfig, Schedule, Shift};
 pub use incident::{

@@ -41,9 +41,9 @@ pub(crate) fn check_name(name: &str) -> Result<(), String> {
 }
 
 /// Replaces names and ids. `replacement` gets the text before a word, the word, and the text after it.
-pub fn replace_words(
+pub fn replace_words<T: AsRef<str>>(
     text: &mut String,
-    replacement: impl Fn(&str, &str, &str) -> Option<&'static str>,
+    replacement: impl Fn(&str, &str, &str) -> Option<T>,
 ) {
     let is_separator = |c: char| !c.is_ascii_alphanumeric() && !"._:@-".contains(c);
     let mut replaced = String::with_capacity(text.len());
@@ -51,7 +51,7 @@ pub fn replace_words(
     for part in text.split_inclusive(is_separator) {
         let word = part.trim_end_matches(is_separator).trim_end_matches(['.', ':']);
         let new = replacement(&text[..start], word, &text[start + word.len()..]);
-        replaced.push_str(new.unwrap_or(word));
+        replaced.push_str(new.as_ref().map_or(word, T::as_ref));
         replaced.push_str(&part[word.len()..]);
         start += part.len();
     }

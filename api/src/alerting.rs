@@ -4,6 +4,7 @@
 pub(crate) mod alertmanager;
 mod incidents;
 mod link;
+mod preview;
 pub(crate) mod receivers;
 mod silences;
 
@@ -36,6 +37,7 @@ use crate::{
 };
 
 pub(crate) const LIST_ALERTS: Call = Call::scoped("ListAlerts", Read);
+const PREVIEW_ROUTING: Call = Call::scoped("PreviewRouting", Read);
 const POST_ALERTS: Call = Call::scoped("PostAlerts", Report);
 const PUT_SILENCE: Call = Call::scoped("PutSilence", Write);
 const EXPIRE_SILENCE: Call = Call::scoped("ExpireSilence", Write);
@@ -52,6 +54,7 @@ pub(crate) fn routes(routes: &mut Routes) {
     routes.add(Standard, LIST_ALERTS, routes!(get_incident));
     routes.add(Standard, LIST_ALERTS, routes!(get_incident_report));
     routes.add(Standard, LIST_ALERTS, routes!(why_not));
+    routes.add(Standard, PREVIEW_ROUTING, routes!(preview::preview_routing));
 
     routes.add(Standard, LIST_ALERTS, routes!(receivers::list_receivers));
     routes.add(Standard, LIST_ALERTS, routes!(receivers::list_receiver_kinds));

@@ -50,10 +50,6 @@ fn time(text: &str) -> Result<WallTime, &'static str> {
     parse_time(text).map(WallTime)
 }
 
-fn rfc3339(text: &str) -> Result<WallTime, &'static str> {
-    WallTime::parse_rfc3339(text).ok_or("expected an RFC 3339 time such as 2027-01-31T22:00:00Z")
-}
-
 impl From<analyzer::Unavailable> for ApiError {
     fn from(analyzer::Unavailable(reason): analyzer::Unavailable) -> Self {
         Self::new(Kind::Unavailable, reason)

@@ -2,6 +2,7 @@
 
 mod findings;
 mod statistics;
+pub(crate) mod view;
 
 use alerts::{Labels, LeaderRequest, NAME, Note};
 use api_types::{
@@ -20,7 +21,7 @@ use utoipa_axum::routes;
 
 use crate::{
     access::{Call, Object, RequestContext},
-    alerting::{LIST_ALERTS, author_name, characters, incident_number, pager},
+    alerting::{LIST_ALERTS, author_name, characters, explain_delays, incident_number, pager},
     body::{JsonBody, decode_object},
     error::{ApiError, Kind},
     path::NamePath,
@@ -75,7 +76,10 @@ pub(crate) async fn open_incident(
         let scope = api.caller().scope().team();
         (title.clone(), LeaderRequest::Open { id, title, labels, scope, by: author(&api, fields) })
     })?;
-    Ok((StatusCode::CREATED, change(&api, &title, request).await?))
+    let Json(mut opened) = change(&api, &title, request).await?;
+    // Someone who calls for help must learn that it reaches no one.
+    explain_delays(&api, std::slice::from_mut(&mut opened)).await?;
+    Ok((StatusCode::CREATED, Json(opened)))
 }
 
 /// Closes an incident that was opened by hand. Its receivers get the resolved notification.
@@ -170,7 +174,7 @@ pub(crate) async fn change(
     let after = json!(checked.request());
     api.write_audit_record(Object { name, after, ..Object::default() }).await?;
     let (incident, similar) = pager.change_incident(checked).await?;
-    Ok(Json(IncidentView::detailed(incident, &similar)))
+    Ok(Json(view::detailed(api, incident, &similar)))
 }
 
 impl From<IncidentError> for ApiError {

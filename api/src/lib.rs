@@ -35,6 +35,7 @@ mod limits;
 mod links;
 mod maintenance;
 mod metrics;
+mod names;
 mod objects;
 mod on_call;
 mod pages;

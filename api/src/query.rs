@@ -6,7 +6,10 @@ mod page;
 use std::{collections::BTreeSet, convert::Infallible, fmt::Display};
 
 use axum::{extract::FromRequestParts, http::request::Parts};
-use model::decode::{Problem, nearest};
+use model::{
+    WallTime,
+    decode::{Problem, nearest},
+};
 use percent_encoding::percent_decode_str;
 use raft::Consistency;
 use url::form_urlencoded;
@@ -176,6 +179,11 @@ pub(crate) fn text(max: usize) -> impl Fn(&str) -> Result<String, String> {
         }
         Ok(text.to_owned())
     }
+}
+
+/// Parses a time.
+pub(crate) fn rfc3339(text: &str) -> Result<WallTime, &'static str> {
+    WallTime::parse_rfc3339(text).ok_or("expected an RFC 3339 time such as 2027-01-31T22:00:00Z")
 }
 
 #[cfg(test)]

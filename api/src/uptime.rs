@@ -26,8 +26,9 @@ use crate::{
     alerting::{html, pager},
     error::{ApiError, Kind},
     headers::Stamp,
+    names,
     path::ResourcePath,
-    query::{Query, number, text},
+    query::{Query, number, rfc3339, text},
     resources::find,
     routes::{Class::LargeRead, Routes},
     state::ApiState,
@@ -57,6 +58,12 @@ pub(crate) struct Terms {
     /// A calendar year, instead of `since`
     #[param(minimum = 1970, maximum = 9998)]
     year: Option<u64>,
+    /// Start of a custom period, instead of `since`
+    #[param(value_type = Option<String>, format = DateTime)]
+    from: Option<WallTime>,
+    /// End of that period. Default: now
+    #[param(value_type = Option<String>, format = DateTime)]
+    to: Option<WallTime>,
     /// Time zone of the month or year. Default: UTC
     #[param(min_length = 1, max_length = 64)]
     time_zone: Option<String>,
@@ -84,6 +91,8 @@ impl Terms {
             since: query.take("since", since),
             month: query.take("month", month),
             year: query.take("year", number(1970, 9998)),
+            from: query.take("from", rfc3339),
+            to: query.take("to", rfc3339),
             time_zone: query.take("time_zone", text(64)),
             warning_percent: query.take("warning_percent", number(0, 100)),
         }
@@ -105,12 +114,16 @@ impl Terms {
 
     fn period(&self, now: WallTime) -> Result<Range<WallTime>, ApiError> {
         let zone = self.zone()?;
-        let period = match (self.year, &self.month, self.since) {
-            (Some(year), None, None) => Period::Year(year),
-            (None, Some(month), None) => Period::Month(month),
-            (None, None, since) => Period::Last(since.unwrap_or(DEFAULT_PERIOD)),
+        if self.to.is_some_and(|to| self.from.is_none_or(|from| from >= to)) {
+            return Err(ApiError::new(Kind::Unprocessable, "`to` needs an earlier `from`"));
+        }
+        let period = match (self.year, &self.month, self.since, self.from) {
+            (Some(year), None, None, None) => Period::Year(year),
+            (None, Some(month), None, None) => Period::Month(month),
+            (None, None, since, None) => Period::Last(since.unwrap_or(DEFAULT_PERIOD)),
+            (None, None, None, Some(from)) => Period::Between { from, to: self.to.unwrap_or(now) },
             _ => {
-                let detail = "use only one of `since`, `month` and `year`";
+                let detail = "use only one of `since`, `month`, `year` and `from`";
                 return Err(ApiError::new(Kind::Unprocessable, detail));
             }
         };
@@ -145,7 +158,7 @@ async fn summarize(
     let mut summary = pager(api)?.uptime(period.clone(), within, team).await?;
     summary.objectives.extend(ratios);
     for outage in &mut summary.outages {
-        api.caller().scope().redact_text(api.shards(), &mut outage.span.reason);
+        names::redact_and_name(api, &mut outage.span.reason);
     }
     Ok((terms, period, summary))
 }
@@ -175,7 +188,9 @@ pub(crate) async fn get_uptime_summary(
     };
     let target = query.take("target_percent", percent).unwrap_or(99.9);
     let (terms, period, summary) = summarize(&api, query).await?;
-    Ok(Json(summary_view(&summary, &period, terms.degraded(), target)))
+    let mut view = summary_view(&summary, &period, terms.degraded(), target);
+    view.names = names::by_id(&api, view.incidents.iter().map(|span| &span.resource_id));
+    Ok(Json(view))
 }
 
 /// Returns a report of each resource's uptime, as HTML or CSV.
@@ -199,11 +214,15 @@ pub(crate) async fn get_uptime_report(
         ["html", "csv"].contains(&format).then_some(format == "csv").ok_or("expected html or csv")
     });
     let (terms, period, summary) = summarize(&api, query).await?;
+    let name_of = |id: &ResourceId| names::of(&api, id);
     Ok(if is_csv == Some(true) {
-        ([(CONTENT_TYPE, "text/csv; charset=utf-8")], report::csv(&summary, terms.degraded()))
+        (
+            [(CONTENT_TYPE, "text/csv; charset=utf-8")],
+            report::csv(&summary, terms.degraded(), &name_of),
+        )
             .into_response()
     } else {
-        html("Uptime", &report::page(&summary, &period, &terms.zone()?, terms.degraded()))
+        html("Uptime", &report::page(&summary, &period, &terms.zone()?, terms.degraded(), &name_of))
     })
 }
 

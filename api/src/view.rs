@@ -56,6 +56,9 @@ pub(crate) fn resource_view(row: &Row, kinds: Kinds) -> ResourceView<'_> {
         managed_by: identity.owner.to_string(),
         declared_in: declared_in(&row.resource).map(Cow::from),
         check: check::displayed(kinds, &spec.check),
+        // Clients write this view back, and a node of version 0.3.0 would reject these two keys.
+        check_kind: None,
+        target: None,
         interval: spec.interval,
         timeout: spec.timeout,
         failures: spec.policy.failures,

@@ -7,12 +7,12 @@ from .company import Page
 from .drill import Outage, assign
 from .load import count_slots
 
-PAGE = Message(10, "shop", "[FIRING:1] endpoint:shop is CRITICAL: returned 503")
-RECOVERY = Message(70, "shop", "[RESOLVED] endpoint:shop is back up")
+PAGE = Message(10, "shop", "[FIRING:1] shop is CRITICAL: returned 503")
+RECOVERY = Message(70, "shop", "[RESOLVED] shop is back up")
 
 
 def judge(*messages: Message) -> tuple[list[str], list[Message]]:
-    outage = Outage("site", Page("shop", "endpoint:shop", "503"), start=5, repaired=60)
+    outage = Outage("site", Page("shop", "shop is", "503"), start=5, repaired=60)
     unexpected = assign(list(messages), [outage])
     return outage.problems(), unexpected
 
@@ -27,13 +27,13 @@ class Verdicts(unittest.TestCase):
             "2 pages": [PAGE, PAGE, RECOVERY],
             "0 recoveries": [PAGE],
             "wrong channel": [Message(10, "data", PAGE.title), RECOVERY],
-            "cause not named": [Message(10, "shop", "[FIRING:1] endpoint:shop is UNKNOWN"), RECOVERY],
+            "cause not named": [Message(10, "shop", "[FIRING:1] shop is UNKNOWN"), RECOVERY],
             "recovery before the repair": [PAGE, Message(30, "shop", RECOVERY.title)],
         }.items():
             self.assertEqual(judge(*messages), ([problem], []))
 
     def test_pages_before_the_fault_or_for_a_dependent_are_unexpected(self) -> None:
-        others = [Message(1, "shop", PAGE.title), Message(11, "shop", "[FIRING:1] service:pay: endpoint:shop is down")]
+        others = [Message(1, "shop", PAGE.title), Message(11, "shop", "[FIRING:1] pay: shop is down")]
         self.assertEqual(judge(PAGE, RECOVERY, *others), ([], others))
 
     def test_late_and_repeated_requests_count_once(self) -> None:

@@ -31,7 +31,11 @@ impl Inhibitors<'_> {
     /// True if an alert with these labels would be inhibited, even if it does not fire yet.
     #[must_use]
     pub fn inhibit(&self, labels: &Labels) -> bool {
-        self.0.iter().any(|sources| sources.inhibitor_of(labels).is_some())
+        self.inhibitor_of(labels).is_some()
+    }
+
+    pub(super) fn inhibitor_of(&self, labels: &Labels) -> Option<Fingerprint> {
+        self.0.iter().find_map(|sources| sources.inhibitor_of(labels))
     }
 }
 
@@ -39,14 +43,36 @@ impl Dispatcher {
     /// Returns the alerts that inhibit notifications at `now`.
     #[must_use]
     pub fn inhibitors<'a>(&'a self, config: &'a DispatchConfig, now: WallTime) -> Inhibitors<'a> {
+        self.inhibitors_with(config, now, |_, _| Vec::new())
+    }
+
+    /// Like [`Self::inhibitors`], for an alert that goes only to receivers with a scope.
+    pub(super) fn inhibitors_of_teams<'a>(
+        &'a self,
+        config: &'a DispatchConfig,
+        now: WallTime,
+    ) -> Inhibitors<'a> {
+        self.inhibitors_with(config, now, |groups, muted| {
+            self.sources_of_teams(groups, muted, config)
+        })
+    }
+
+    fn inhibitors_with<'a>(
+        &'a self,
+        config: &'a DispatchConfig,
+        now: WallTime,
+        more_sources: impl FnOnce(&[&Group], &BTreeMap<Fingerprint, MuteReason>) -> Vec<Source<'a>>,
+    ) -> Inhibitors<'a> {
         let rules = &config.routing.inhibit_rules;
         if rules.is_empty() {
             return Inhibitors::default();
         }
         let firing: Vec<_> = self.alerts().filter(|(_, alert)| alert.is_firing()).collect();
         let muted = self.silenced_or_suppressed(&firing, now);
-        let shared = routed(&self.active_groups(config, now), config, true);
-        let sources = self.notified_sources(&firing, &muted, &shared);
+        let groups = self.active_groups(config, now);
+        let shared = routed(&groups, config, true);
+        let mut sources = self.notified_sources(&firing, &muted, &shared);
+        sources.extend(more_sources(&groups, &muted));
         Inhibitors(rules.iter().map(|rule| RuleSources::new(rule, &sources)).collect())
     }
 

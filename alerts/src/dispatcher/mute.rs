@@ -61,9 +61,19 @@ impl Dispatcher {
     /// True if a silence would mute an alert with these labels.
     #[must_use]
     pub fn is_silenced(&self, labels: &Labels, now: WallTime) -> bool {
-        self.silences.values().any(|(_, silence, matchers)| {
-            silence.state(now) == "active" && matchers.matches(labels)
-        })
+        self.silences_of(labels, now).next().is_some()
+    }
+
+    /// Returns the ids of the silences that would mute an alert with these labels.
+    pub(super) fn silences_of(
+        &self,
+        labels: &Labels,
+        at: WallTime,
+    ) -> impl Iterator<Item = &String> {
+        let matching = self.silences.values().filter(move |(_, silence, matchers)| {
+            silence.state(at) == "active" && matchers.matches(labels)
+        });
+        matching.map(|(_, silence, _)| &silence.id)
     }
 
     /// True if the silence with this id exists and can mute only alerts in the scope.

@@ -1,6 +1,6 @@
 //! The report on an incident, in Markdown.
 
-use std::fmt::Write;
+use std::{collections::BTreeMap, fmt::Write};
 
 use model::{Millis, WallTime};
 
@@ -16,6 +16,14 @@ pub struct Findings {
     pub budget_spent: Vec<(String, f64)>,
     /// Recommendations for the incident's resources.
     pub recommendations: Vec<String>,
+    /// Display names of those resources, by id.
+    pub names: BTreeMap<String, String>,
+}
+
+impl Findings {
+    fn name_of(&self, id: &str) -> String {
+        self.names.get(id).map_or(id, String::as_str).to_owned()
+    }
 }
 
 impl Incident {
@@ -23,7 +31,7 @@ impl Incident {
     #[must_use]
     pub fn report(&self, similar: &[Self], findings: &Findings, now: WallTime) -> String {
         let mut out = format!("# Incident {}: {}\n\n", self.id, escape_markdown(&self.title));
-        for (name, value) in self.facts(now) {
+        for (name, value) in self.facts(findings, now) {
             if let Some(value) = value.filter(|value| !value.is_empty()) {
                 let _ = writeln!(out, "- **{name}:** {}", escape_markdown(&value));
             }
@@ -48,7 +56,7 @@ impl Incident {
             ("Notes", notes(false).collect()),
             ("Timeline", self.timeline.iter().map(timeline_line).collect()),
             ("Alerts", self.alerts.iter().map(|alert| format_labels(&alert.labels)).collect()),
-            ("Affected", self.affected.iter().cloned().chain(more).collect()),
+            ("Affected", self.affected.iter().map(|id| findings.name_of(id)).chain(more).collect()),
             ("Earlier incidents of this cause", earlier.collect()),
         ];
         for (heading, lines) in sections {
@@ -60,11 +68,11 @@ impl Incident {
         out
     }
 
-    fn facts(&self, now: WallTime) -> [(&'static str, Option<String>); 10] {
+    fn facts(&self, findings: &Findings, now: WallTime) -> [(&'static str, Option<String>); 10] {
         let acknowledged = self.taken_by.as_ref().zip(self.taken_at);
         [
             ("State", Some(self.state().to_owned())),
-            ("Cause", Some(self.cause.clone())),
+            ("Cause", Some(findings.name_of(&self.cause))),
             ("Severity", Some(self.severity.clone())),
             ("Began", Some(self.started.to_string())),
             ("Ended", self.ended.map(|ended| ended.wall.to_string())),

@@ -23,7 +23,7 @@ use crate::{
     access::RequestContext,
     body::{JsonBody, decode_object},
     error::ApiError,
-    incidents::{change, findings},
+    incidents::{change, findings, view},
     links,
     path::NamePath,
     query::{Query, boolean, number},
@@ -70,7 +70,10 @@ pub(crate) async fn list_incidents(
 }
 
 /// Sets `not_notified` on the open incidents of which no one has been notified.
-async fn explain_delays(api: &ApiState, all: &mut [IncidentView]) -> Result<(), ApiError> {
+pub(crate) async fn explain_delays(
+    api: &ApiState,
+    all: &mut [IncidentView],
+) -> Result<(), ApiError> {
     let waiting = all.iter().filter(|one| one.ended_at.is_none() && one.notified.is_empty());
     let ids: BTreeSet<u64> = waiting.map(|one| one.id).collect();
     if ids.is_empty() {
@@ -99,7 +102,7 @@ pub(crate) async fn incidents(
     } else {
         pager(api)?.incidents(&scope, limit, |_| true).await?
     };
-    Ok(found.into_iter().map(IncidentView::summary).collect())
+    Ok(found.into_iter().map(|incident| view::summary(api, incident)).collect())
 }
 
 /// Returns an incident with its timeline.
@@ -115,7 +118,7 @@ pub(crate) async fn get_incident(
 ) -> Result<Json<IncidentView>, ApiError> {
     let (incident, similar) = find(&api, &id, query).await?;
     let links = links::of_incident(&api, &incident);
-    let mut view = IncidentView { links, ..IncidentView::detailed(incident, &similar) };
+    let mut view = IncidentView { links, ..view::detailed(&api, incident, &similar) };
     explain_delays(&api, slice::from_mut(&mut view)).await?;
     Ok(Json(view))
 }
@@ -273,7 +276,7 @@ pub(crate) async fn why_not(
         .incidents(&scope, 5, is_relevant)
         .await?
         .into_iter()
-        .map(|one| IncidentView::detailed(one, &[]))
+        .map(|one| view::detailed(&api, one, &[]))
         .collect();
     explain_delays(&api, &mut incidents).await?;
     Ok(Json(WhyView {

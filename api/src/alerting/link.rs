@@ -47,7 +47,8 @@ fn render_page(alerts: &[&Alert]) -> Response {
     if alerts.is_empty() {
         let page = html(
             "Nothing to acknowledge",
-            "<p>These alerts are resolved or have moved to another route, or the link is incomplete.</p>",
+            "<p>These alerts are resolved or have moved to another route, or the link is incomplete.</p>\
+             <p><a href=\"../ui/alerts\">Show all incidents</a></p>",
         );
         return (StatusCode::NOT_FOUND, Extension(KeepErrorBody), page).into_response();
     }
@@ -57,7 +58,12 @@ fn render_page(alerts: &[&Alert]) -> Response {
             .as_ref()
             .map(|by| format!(" <b>Taken by {}.</b>", escape_html(by)))
             .unwrap_or_default();
-        format!("<li>{}{taken}</li>", escape_html(alert.summary()))
+        // The link is relative, so that it also works below the path prefix of a proxy.
+        let incident = match alert.incident {
+            0 => String::new(),
+            id => format!(r#" <a href="../ui/incidents/{id}">Open incident {id}</a>"#),
+        };
+        format!("<li>{}{taken}{incident}</li>", escape_html(alert.summary()))
     };
     let list = format!("<ul>{}</ul>", alerts.iter().take(20).map(item).collect::<String>());
     if alerts.iter().all(|alert| alert.taken_by.is_some()) {

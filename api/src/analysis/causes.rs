@@ -13,7 +13,8 @@ use crate::{
     alerting::pager,
     error::{ApiError, Kind},
     headers::Stamp,
-    query::{Query, number},
+    names,
+    query::{Query, number, rfc3339},
     resources::not_found,
     state::ApiState,
 };
@@ -45,8 +46,12 @@ pub(crate) async fn get_causes(
 /// Describes the likely causes of an incident. There are none if the analysis fails.
 pub(crate) async fn likely_causes(api: &ApiState, incident: u64) -> Vec<String> {
     let found = async { run(api, for_incident(api, incident).await?).await };
-    let suspects = Box::pin(found).await.map(|view| view.suspects).unwrap_or_default();
-    suspects.iter().map(|one| format!("{}: {}", one.resource_id, one.summary)).collect()
+    let Ok(view) = Box::pin(found).await else { return Vec::new() };
+    let lines = view.suspects.iter().map(|suspect| {
+        let name = view.names.get(&suspect.resource_id).unwrap_or(&suspect.resource_id);
+        format!("{name}: {}", suspect.summary)
+    });
+    lines.collect()
 }
 
 async fn for_incident(api: &ApiState, id: u64) -> Result<Request, ApiError> {
@@ -61,16 +66,21 @@ async fn run(api: &ApiState, request: Request) -> Result<CausesView, ApiError> {
     let mut view = view.await?;
     // The reason of a resource can name its parent.
     let changes = view.changes.iter_mut().map(|one| &mut one.summary);
-    for text in changes.chain(view.suspects.iter_mut().map(|one| &mut one.summary)) {
-        scope.redact_text(api.shards(), text);
+    let suspects = view.suspects.iter_mut().map(|one| &mut one.summary);
+    let similar = view.similar.iter_mut().map(|one| &mut one.reason);
+    for text in changes.chain(suspects).chain(similar).chain(&mut view.notes) {
+        names::redact_and_name(api, text);
     }
+    let changed = view.changes.iter().filter_map(|one| one.resource_id.as_ref());
+    let suspected = view.suspects.iter().flat_map(|one| one.path.iter().chain([&one.resource_id]));
+    view.names = names::by_id(api, view.resources.iter().chain(changed).chain(suspected));
     Ok(view)
 }
 
 async fn read_request(api: &ApiState, mut query: Query) -> Result<Request, ApiError> {
     let incident = query.take("incident", number(1, i64::MAX.cast_unsigned()));
-    let from = query.take("from", super::rfc3339);
-    let to = query.take("to", super::rfc3339);
+    let from = query.take("from", rfc3339);
+    let to = query.take("to", rfc3339);
     let resource = query.take("resource_id", str::parse::<ResourceId>);
     query.finish()?;
     let now = api.shards().now();

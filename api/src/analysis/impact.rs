@@ -12,7 +12,7 @@ use crate::{
     access::RequestContext,
     error::{ApiError, Kind},
     headers::Stamp,
-    query::{Query, number, text},
+    query::{Query, number, rfc3339, text},
     resources::not_found,
 };
 
@@ -57,8 +57,8 @@ fn read_request(mut query: Query) -> Result<Request, ApiError> {
         node: query.take("node", text(MAX_NAME_BYTES)),
         zone: query.take("zone", text(MAX_NAME_BYTES)),
         selector: query.take("selector", str::parse),
-        from: query.take("from", super::rfc3339),
-        to: query.take("to", super::rfc3339),
+        from: query.take("from", rfc3339),
+        to: query.take("to", rfc3339),
         limit: query.take("limit", number(1, MAX_LIMIT)).unwrap_or(DEFAULT_LIMIT) as usize,
     };
     query.finish()?;

@@ -144,8 +144,9 @@ impl Query {
     /// The maintenance windows.
     #[graphql(complexity = "report(SCAN, 100, child_complexity)")]
     async fn maintenance(&self, context: &Context<'_>) -> Result<Option<Vec<WindowView>>> {
-        let (_, all) = maintenance::all(authorized(context, LIST_MAINTENANCE)?).await?;
-        Ok(Some(all.into_iter().map(window_view).collect()))
+        let api = authorized(context, LIST_MAINTENANCE)?;
+        let (_, all) = maintenance::all(api).await?;
+        Ok(Some(all.into_iter().map(|window| window_view(api, window)).collect()))
     }
 
     /// Incidents, newest first.

@@ -17,7 +17,8 @@ pub(crate) async fn findings(api: &ApiState, incident: &Incident) -> Result<Find
         Box::pin(pager.budget_spent(&scope, incident)),
         Box::pin(recommendations(api, incident)),
     );
-    Ok(Findings { likely_causes, budget_spent, recommendations })
+    let names = super::view::resource_names(api, incident);
+    Ok(Findings { likely_causes, budget_spent, recommendations, names })
 }
 
 /// Returns the current recommendations for the incident's resource, from the latest scan.

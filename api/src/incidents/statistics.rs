@@ -9,6 +9,7 @@ use crate::{
     access::RequestContext,
     alerting::pager,
     error::ApiError,
+    names,
     query::{Query, text},
 };
 
@@ -44,11 +45,16 @@ pub(crate) async fn get_incident_statistics(
     let time_zone = zone.iana_name().unwrap_or("UTC").to_owned();
     let empty = Statistics::new(day, zone, by.clone());
     let statistics = pager(&api)?.incident_statistics(&api.caller().scope().team(), empty).await?;
+    let is_complete = statistics.is_complete;
+    let teams = statistics.into_teams();
+    let causes = teams.iter().flat_map(|team| &team.noisiest).map(|noisy| &noisy.cause);
+    let names = names::by_id(&api, causes);
     Ok(Json(StatisticsView {
         month: format!("{:04}-{:02}", day.year(), day.month()),
         by,
         time_zone,
-        is_complete: statistics.is_complete,
-        items: statistics.into_teams().into_iter().map(Into::into).collect(),
+        is_complete,
+        names,
+        items: teams.into_iter().map(Into::into).collect(),
     }))
 }

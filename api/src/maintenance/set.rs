@@ -52,7 +52,7 @@ pub(crate) async fn put_maintenance(
 ) -> Result<Response, ApiError> {
     let (found, headers) = set(&api, &name, &key, &body).await?;
     let warning = warning_for(&api, &body, &found.found);
-    Ok((headers, Json(window_view(found).with_warning(warning))).into_response())
+    Ok((headers, Json(window_view(&api, found).with_warning(warning))).into_response())
 }
 
 /// Returns a warning if the window probably does not do what its author expects.

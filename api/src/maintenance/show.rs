@@ -22,7 +22,8 @@ pub(crate) async fn list_maintenance(
     _: NoQuery,
 ) -> Result<Response, ApiError> {
     let (stamp, windows) = all(&api).await?;
-    let views: Vec<WindowView> = windows.into_iter().map(window_view).collect();
+    let views: Vec<WindowView> =
+        windows.into_iter().map(|window| window_view(&api, window)).collect();
     Ok((stamp, Json(views)).into_response())
 }
 
@@ -50,7 +51,7 @@ pub(crate) async fn get_maintenance(
     _: NoQuery,
 ) -> Result<Response, ApiError> {
     let (stamp, window) = one(&api, &name).await?;
-    Ok((stamp, Json(window_view(window))).into_response())
+    Ok((stamp, Json(window_view(&api, window))).into_response())
 }
 
 /// Returns the window named `name`.

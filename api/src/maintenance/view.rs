@@ -4,15 +4,21 @@ use api_types::maintenance::WindowView;
 use raft::MaintenanceView;
 
 use super::Window;
+use crate::{names, state::ApiState};
 
-pub(crate) fn window_view(window: Window) -> WindowView {
+/// A window can list thousands of resources, of which a page or table shows only the first.
+const MAX_NAMES: usize = 100;
+
+pub(crate) fn window_view(api: &ApiState, window: Window) -> WindowView {
     let Window { found, covers, unknown } = window;
     let MaintenanceView { window, recurrence, version, missing, .. } = found;
     let rule = recurrence.as_ref();
+    let resource_ids: Vec<String> = window.resource_ids.iter().map(ToString::to_string).collect();
     WindowView {
         name: window.name,
         selector: window.selector.map(|selector| selector.to_string()),
-        resource_ids: window.resource_ids.iter().map(ToString::to_string).collect(),
+        names: names::by_id(api, resource_ids.iter().take(MAX_NAMES)),
+        resource_ids,
         starts_at: window.starts_at.to_string(),
         ends_at: window.ends_at.to_string(),
         reason: window.reason,

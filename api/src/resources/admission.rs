@@ -4,7 +4,7 @@
 //! stored, so a source is admitted only if all that it can declare later is in scope.
 
 mod ids;
-mod labels;
+pub(super) mod labels;
 
 use config::{message_templates, reserved::AGENT_KIND};
 use model::{

@@ -8,23 +8,55 @@ pub(crate) mod test_run;
 
 use std::collections::BTreeMap;
 
-use model::{ResourceId, ResourceSpec};
-use serde_json::Value;
+use model::{
+    ResourceId, ResourceSpec,
+    decode::{Problems, child},
+};
+use serde_json::{Map, Value, json};
 
-use super::declaration;
+use super::{admission, declaration};
 use crate::{error::ApiError, state::ApiState};
 
 /// Decodes a declaration that need not have an id yet.
 fn read_draft(api: &ApiState, body: &Value) -> Result<ResourceSpec, ApiError> {
+    declaration::read(api, &draft_id(api, body), body)
+}
+
+/// Decodes the keys at `pointer` that describe a resource apart from its check, with the defaults and the labels of the
+/// caller's scope.
+pub(crate) fn read_description(
+    api: &ApiState,
+    mut keys: Map<String, Value>,
+    pointer: &str,
+    problems: &Problems,
+) -> Option<ResourceSpec> {
+    if let Value::Object(labels) = keys.entry("labels").or_insert_with(|| json!({})) {
+        for (key, value) in scope_labels(api) {
+            labels.entry(key).or_insert(Value::String(value));
+        }
+    }
+    // The decoder requires a check, and this kind needs no target.
+    keys.insert("check".to_owned(), json!({"push": {"ttl": "1d"}}));
+    let body = Value::Object(keys);
+    let id = draft_id(api, &body);
+    let context = (api.hooks().declarations)();
+    let spec = declaration::read_one((&context, api.kinds()), body, pointer, Some(&id), problems)?;
+    if let Err(detail) = admission::labels::check_own(api.caller().scope(), &spec) {
+        problems.report(child(pointer, "labels"), detail);
+        return None;
+    }
+    Some(spec)
+}
+
+fn draft_id(api: &ApiState, body: &Value) -> ResourceId {
     let text = |key: &str| body[key].as_str();
     let name = text("name").unwrap_or_default();
     let is_source = api.kinds().sources().any(|kind| body["check"].get(kind.name).is_some());
-    let id = match text("id").or_else(|| text("resource_id")) {
+    match text("id").or_else(|| text("resource_id")) {
         Some(id) => ResourceId::from_natural(id),
         None if is_source => ResourceId::of_source(name),
         None => readable_id(text("type").unwrap_or_default(), name),
-    };
-    declaration::read(api, &id, body)
+    }
 }
 
 /// Returns `type:name`, avoiding where possible the hash that the default id has for a name such as `My shop`.

@@ -17,7 +17,7 @@ use super::refresh::{RefreshPolicy, RefreshedValue};
 use crate::{
     access::AccessScope,
     error::{ApiError, Kind},
-    recent,
+    names, recent,
     state::ApiState,
 };
 
@@ -150,8 +150,16 @@ async fn compute_snapshot(api: &ApiState, entry: &ScopeCache) -> Option<Situatio
         let (counts, cells) = map::of(&rows);
         let mut found = causes::of(&rows, dispatcher.as_deref(), &scope.team());
         for cause in &mut found.first {
-            scope.redact_text(shards, &mut cause.reason);
+            names::redact_and_name(&api, &mut cause.reason);
         }
+        let mut changes = changes.unwrap_or_default();
+        for change in &mut changes {
+            names::redact_and_name(&api, &mut change.reason);
+        }
+        let subjects = found.first.iter().map(|cause| &cause.subject);
+        let changed = changes.iter().map(|change| &change.resource_id);
+        let marked = cells.iter().flat_map(|cell| &cell.resources).map(|mark| &mark.resource_id);
+        let names = names::by_id(&api, subjects.chain(changed).chain(marked));
         let facts = Facts {
             cluster: shards.cluster().name.clone(),
             counts,
@@ -161,7 +169,8 @@ async fn compute_snapshot(api: &ApiState, entry: &ScopeCache) -> Option<Situatio
             alerts_known: dispatcher.is_some() || api.hooks().pager.is_none(),
             causes: found.first,
             cells,
-            changes: changes.unwrap_or_default(),
+            changes,
+            names,
             coverage,
             nodes: if scope.is_all() { nodes(shards, reachable.as_deref()) } else { Vec::new() },
         };

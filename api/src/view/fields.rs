@@ -10,7 +10,7 @@ use serde_json::Value;
 use super::resource_view;
 
 /// Fields that change only with a declaration or a transition.
-const STABLE_FIELDS: [&str; 27] = [
+const STABLE_FIELDS: [&str; 29] = [
     "resource_id",
     "resource_type",
     "name",
@@ -27,6 +27,8 @@ const STABLE_FIELDS: [&str; 27] = [
     "managed_by",
     "declared_in",
     "check",
+    "check_kind",
+    "target",
     "interval",
     "timeout",
     "failures",
@@ -108,6 +110,9 @@ impl Serialize for PartView<'_> {
                 "cluster_id" => map.serialize_entry(name, &spec.cluster_id),
                 "region" => map.serialize_entry(name, &spec.region),
                 "labels" => map.serialize_entry(name, &spec.labels),
+                "check_kind" => map.serialize_entry(name, spec.check.kind()),
+                "target" => pager::display::target(&spec.check)
+                    .map_or(Ok(()), |target| map.serialize_entry(name, &target)),
                 "depends_on" => map.serialize_entry(name, &spec.depends_on),
                 "depends_on_any" if spec.depends_on_any.is_empty() => Ok(()),
                 "depends_on_any" => map.serialize_entry(name, &spec.depends_on_any),

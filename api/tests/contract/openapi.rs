@@ -113,6 +113,8 @@ async fn resource_schema_matches_the_response() {
         "ping_url",
         "depends_on_any",
         "declared_in",
+        "check_kind",
+        "target",
     ] {
         assert!(
             fields.remove(&sometimes.to_owned()),

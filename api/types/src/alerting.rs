@@ -69,6 +69,35 @@ pub struct IncidentView {
     #[graphql(skip)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outside_cause: Option<String>,
+    /// Display names of its resources, by id. Where one is missing, show the id.
+    #[graphql(skip)]
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub names: BTreeMap<String, String>,
+    /// The rule of its most severe alert, unless that has been deleted. Lists do not return it.
+    #[graphql(skip)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub rule: Option<IncidentRuleView>,
+}
+
+/// The alerting rule of an incident, as it is configured now.
+#[derive(Serialize, Deserialize, ToSchema)]
+#[schema(as = IncidentRule)]
+pub struct IncidentRuleView {
+    /// Name of the rule group; null if the group is outside the caller's scope.
+    #[schema(required)]
+    pub group: Option<String>,
+    /// Name of the alert.
+    pub name: String,
+    /// The PromQL expression.
+    pub expr: String,
+    /// Value of `for`.
+    pub for_seconds: u64,
+    /// The labels that the rule adds to those of a series, with their values in the incident.
+    pub labels: BTreeMap<String, String>,
+    /// The `scope` of the group; null if it has none, or if `group` is null.
+    #[schema(required)]
+    pub scope: Option<String>,
 }
 
 /// A responder's note on an incident.
@@ -164,6 +193,8 @@ impl IncidentView {
             notes: notes.collect(),
             is_manual,
             outside_cause: incident.outside_cause,
+            names: BTreeMap::new(),
+            rule: None,
         }
     }
 }
@@ -258,6 +289,9 @@ pub struct StatisticsView {
     pub is_complete: bool,
     /// One item per value of the label.
     pub items: Vec<TeamStatisticsView>,
+    /// Display names of the causes that are resources, by id. Where one is missing, show the id.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub names: BTreeMap<String, String>,
 }
 
 /// Statistics of the incidents that share a label value.

@@ -3,6 +3,8 @@
 //! The query is either `incident=NUMBER`, or `from=TIME` with an optional `to=TIME` (default: now) and an optional
 //! `resource_id=ID`. Times are RFC 3339, and at most seven days apart. An unknown incident or resource gives 404.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -16,7 +18,7 @@ pub struct CausesView {
     /// Start of the period that was searched for changes.
     #[schema(format = DateTime)]
     pub from: String,
-    /// End of that period.
+    /// End of that period. The changes of an incident end earlier, at its start.
     #[schema(format = DateTime)]
     pub to: String,
     /// Ids of up to 20 resources that show the symptom. Empty if the request concerns no particular resource.
@@ -32,6 +34,9 @@ pub struct CausesView {
     pub similar: Vec<SimilarIncidentView>,
     /// Sentences that explain an empty or incomplete part, such as too little history.
     pub notes: Vec<String>,
+    /// Display names of the resources, by id. Where one is missing, show the id.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub names: BTreeMap<String, String>,
 }
 
 /// A change that was recorded, as opposed to one that is inferred from metrics.

@@ -29,6 +29,7 @@ pub mod receivers;
 pub mod recommendations;
 pub mod resources;
 pub mod response;
+pub mod routing;
 pub mod schema;
 pub mod sinks;
 pub mod situation;

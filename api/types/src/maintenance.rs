@@ -1,5 +1,7 @@
 //! Maintenance windows.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -15,6 +17,10 @@ pub struct WindowView {
     pub selector: Option<String>,
     /// Ids of the resources to cover.
     pub resource_ids: Vec<String>,
+    /// Display names of the first 100 of them, by id. Where one is missing, show the id.
+    #[graphql(skip)]
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub names: BTreeMap<String, String>,
     /// Start time.
     #[schema(format = DateTime)]
     pub starts_at: String,

@@ -97,6 +97,15 @@ pub struct ResourceView<'a> {
     /// The check, as declared.
     #[schema(value_type = Check)]
     pub check: Value,
+    /// Kind of the check, such as `http`. Present only if `fields` selects it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub check_kind: Option<String>,
+    /// The URL, address or name that the check probes, without credentials. Present only if there is one, and `fields`
+    /// selects it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub target: Option<String>,
     /// Interval between checks.
     #[schema(value_type = String, examples("10s"))]
     pub interval: Millis,

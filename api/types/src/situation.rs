@@ -1,5 +1,7 @@
 //! API representation of the situation.
 
+use std::collections::BTreeMap;
+
 use async_graphql::SimpleObject;
 use model::HealthStatus;
 use serde::Serialize;
@@ -50,6 +52,10 @@ pub struct Facts {
     pub coverage: Option<f64>,
     /// Bellwether's own nodes; empty for a caller with a selector.
     pub nodes: Vec<Node>,
+    /// Display names of the resources, by id. Where one is missing, show the id.
+    #[graphql(skip)]
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub names: BTreeMap<String, String>,
 }
 
 /// Number of resources by health status.

@@ -143,6 +143,9 @@ pub struct SummaryView {
     pub incidents: Vec<SpanView>,
     /// The objectives that cover any of the resources, and those that measure a ratio.
     pub objectives: Vec<ObjectiveView>,
+    /// Display names of the resources in `incidents`, by id. Where one is missing, show the id.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub names: BTreeMap<String, String>,
 }
 
 /// The uptime and health timeline of one resource.

@@ -22,13 +22,13 @@ def start(company: Company) -> None:
     company.after_start += [lambda: schedule("backup"), lambda: schedule("invoices")]
     company.faults["missed-job"] = Fault(
         "The backup does not run",
-        Page("data", "service:backup", "report"),
+        Page("data", "backup is", "report"),
         lambda: codes.pop("backup"),
         lambda: codes.update(backup=0),
     )
     company.faults["failed-job"] = Fault(
         "The invoice job fails",
-        Page("data", "service:invoices", "code 3"),
+        Page("data", "invoices is", "code 3"),
         lambda: codes.update(invoices=3),
         lambda: codes.update(invoices=0),
     )

@@ -76,7 +76,7 @@ def start_switches(company: Company) -> None:
         "uplink": cut(
             "One of two uplinks fails", Page("network", port("core", "eth1"), "down"), *network.CABLES[1][:2]
         ),
-        "host": cut("The printer loses power", Page("network", "host:printer", "ping|repl"), *network.CABLES[5][:2]),
+        "host": cut("The printer loses power", Page("network", "printer is", "ping|repl"), *network.CABLES[5][:2]),
         "firmware": company.in_maintenance("The switch reboots for new firmware", FLOOR, switch),
     }
 
@@ -105,7 +105,7 @@ def mount_disk(company: Company) -> None:
     run("mount", "-o", "loop", "disk.ext4", "/srv")
     company.faults["disk"] = Fault(
         "The disk of the file server fills",
-        Page("platform", "host:files", "srv"),
+        Page("platform", "files is", "srv"),
         lambda: run("dd", "if=/dev/zero", "of=/srv/full", "bs=1M", "count=32", check=False),
         Path("/srv/full").unlink,
     )

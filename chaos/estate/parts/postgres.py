@@ -74,13 +74,13 @@ def start(company: Company) -> None:
         company.resource("data", "DATABASE", f"orders-{number}", check={"postgres": check})
     company.faults["failover"] = Fault(
         "The PostgreSQL primary crashes, and its replica is promoted",
-        Page("data", r"database:orders-\d", "refused"),
+        Page("data", r"orders-\d", "refused"),
         pair.fail_over,
         pair.create_replica,
     )
     company.faults["lag"] = Fault(
         "The PostgreSQL replica falls behind",
-        Page("data", r"database:orders-\d", "replica_lag"),
+        Page("data", r"orders-\d", "replica_lag"),
         lambda: pair.sql(pair.replica, "SELECT pg_wal_replay_pause()"),
         lambda: pair.sql(pair.replica, "SELECT pg_wal_replay_resume()"),
     )

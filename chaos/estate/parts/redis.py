@@ -35,13 +35,13 @@ def start(company: Company) -> None:
     company.resource("shop", "ENDPOINT", "checkout", url=Server(checkout).url, depends_on=["database:sessions"])
     company.faults["redis"] = Fault(
         "Redis crashes, and the checkout with it",
-        Page("data", "database:sessions", "refused"),
+        Page("data", "sessions is", "refused"),
         server.kill,
         server.start,
     )
     company.faults["redis-full"] = Fault(
         "Redis runs out of memory",
-        Page("data", "database:sessions", "memory"),
+        Page("data", "sessions is", "memory"),
         lambda: limit_memory("500kb"),
         lambda: limit_memory("0"),
     )

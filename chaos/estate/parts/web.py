@@ -46,8 +46,8 @@ def start(company: Company) -> None:
     Path("rules.yml").write_text(json.dumps({"groups": [{"name": "shop", "rules": [rule]}]}))
     company.config["alerts"]["rule_files"] = ["rules.yml"]
     company.faults |= {
-        "site": fault("shop", "The shop returns errors", Page("shop", "endpoint:shop", "503")),
-        "hang": fault("search", "The search hangs", Page("shop", "endpoint:search", "time|within")),
+        "site": fault("shop", "The shop returns errors", Page("shop", "shop is", "503")),
+        "hang": fault("search", "The search hangs", Page("shop", "search is", "time|within")),
         "payments": fault("payments", "Payments fail, which only a metric shows", Page("shop", "Payments", "eclined")),
         "deploy": company.in_maintenance("The blog is down for a deployment", "endpoint:blog", fault("blog", "", None)),
     }
@@ -86,7 +86,7 @@ def start_tls(company: Company) -> None:
     company.resource("shop", "SERVICE", "login", address=TLS_ADDRESS, check={"tls": {}})
     company.faults["certificate"] = Fault(
         "The certificate of the login expires",
-        Page("shop", "service:login", "expired"),
+        Page("shop", "login is", "expired"),
         lambda: replace("-startdate 200101000000Z -enddate 200401000000Z"),
         lambda: replace("-days 90"),
     )

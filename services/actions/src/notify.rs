@@ -36,7 +36,7 @@ impl Actions {
                 if run.state == State::Unknown { "needs attention" } else { "has failed twice" };
             let summary = format!(
                 "action {} {problem} (run {}): {}",
-                run.subject(),
+                self.named_subject(run),
                 run.call.run,
                 run.detail
             );
@@ -44,14 +44,20 @@ impl Actions {
         });
         let waiting = ledger.runs().filter(|run| run.state == State::AwaitingApproval).map(|run| {
             let summary = format!(
-                "action {} needs approval: {}; run `bellwether actions approve {}`",
-                run.subject(),
+                "action {} needs approval: {}; run `bellwether action approve {}`",
+                self.named_subject(run),
                 run.detail,
                 run.call.run
             );
             (self.alert_labels(NEEDS_APPROVAL, "warning", run), summary)
         });
         failed.chain(waiting).collect()
+    }
+
+    fn named_subject(&self, run: &Run) -> String {
+        let mut subject = run.subject();
+        pager::display::replace_ids(&mut subject, &|id| self.shards.local_resource(id));
+        subject
     }
 
     /// Includes the target's labels, so that the alert is routed to its owners.

@@ -22,7 +22,7 @@ use model::{
     HealthStatus, Millis, Owner, Resource, ResourceId, ResourceSpec, ResourceType, ShardId,
     agent::{agent_id, host_id},
 };
-pub(crate) use redaction::redact;
+pub(crate) use redaction::prepare_for_receiver;
 use representatives::{RecipientCache, Selection};
 
 use crate::Settings;
@@ -137,9 +137,17 @@ impl Settings {
     /// Returns the labels of the alert that this resource is CRITICAL.
     #[must_use]
     pub fn outage_labels(&self, resource: &Resource) -> alerts::Labels {
-        let mut labels = text::labels_of(resource, Some(Level::CRITICAL), true, self);
-        labels.insert("health_status".to_owned(), HealthStatus::Critical.as_str().to_owned());
-        labels
+        self.health_labels(&resource.spec, HealthStatus::Critical)
+    }
+
+    /// Returns the labels of the alert that a resource is WARNING or CRITICAL.
+    pub(crate) fn health_labels(
+        &self,
+        spec: &ResourceSpec,
+        status: HealthStatus,
+    ) -> alerts::Labels {
+        let level = if status == HealthStatus::Warning { Level::WARNING } else { Level::CRITICAL };
+        text::labels_of(spec, status, Some(level), true, self)
     }
 }
 
@@ -297,7 +305,7 @@ fn desired_alert(
     // The checks of the attached host need time to fail.
     let host_wait = if causes::is_access_port_down(row) { MINUTE } else { Millis(0) };
     DesiredAlert {
-        labels: text::labels_of(row, level, resources.is_upgraded, settings),
+        labels: text::labels_of(&row.spec, row.status(), level, resources.is_upgraded, settings),
         annotations: text::annotations(row, effect),
         generator_url: format!(
             "{}/ui/resources/{}",

@@ -5,6 +5,7 @@
 //! - only one node decides to send stored alerts, and a deposed leader cannot store an attempt;
 //! - all work runs on dedicated threads, so that an alert storm does not delay checks.
 
+pub mod display;
 mod forward;
 mod health;
 mod heartbeat;
@@ -17,6 +18,7 @@ mod metrics;
 mod node_problems;
 mod on_call;
 mod peers;
+mod preview;
 mod query;
 mod records;
 mod registry;
@@ -42,6 +44,7 @@ use model::{Revision, ShardId, WallTime};
 pub use node_problems::NodeProblem;
 pub use on_call::{NewOverride, Override, ScheduleError};
 use parking_lot::Mutex;
+pub use preview::Draft;
 pub use query::AlertingError;
 use raft::Shards;
 pub use receivers::{GLOBAL, RECEIVER, forms, read as read_template};

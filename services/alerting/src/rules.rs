@@ -9,7 +9,7 @@ use std::{
 };
 
 use alerts::{
-    Changes, DesiredAlert, MAX_ALERTS_PER_SCOPE, Now, Scope,
+    Changes, Labels, MAX_ALERTS_PER_SCOPE, Now, Scope,
     rules::{Evaluation, Rule, RuleContext, WrittenSeries},
 };
 use model::{Millis, ShardTime, WallTime};
@@ -181,10 +181,10 @@ pub(crate) async fn run((leader, settings): (Arc<LeaderState>, Arc<Settings>), n
 
 /// Routes written for Alertmanager rely on the external labels. Those that the scope tests could move the alert out of
 /// it, and are left out.
-fn add_external_labels(alert: &mut DesiredAlert, settings: &Settings, scope: &Scope) {
+pub(crate) fn add_external_labels(labels: &mut Labels, settings: &Settings, scope: &Scope) {
     for (name, value) in &settings.external_labels {
         if scope.matchers().iter().all(|matcher| matcher.name != *name) {
-            alert.labels.entry(name.clone()).or_insert_with(|| value.clone());
+            labels.entry(name.clone()).or_insert_with(|| value.clone());
         }
     }
 }
@@ -233,7 +233,7 @@ async fn evaluate(
             Evaluation::Recorded(series) => series,
             Evaluation::Alerts(mut wanted) => {
                 for one in &mut wanted {
-                    add_external_labels(one, settings, scope);
+                    add_external_labels(&mut one.labels, settings, scope);
                     disown_resource(&leader.shared.shards, scope, &mut one.labels);
                 }
                 let count = wanted.len();

@@ -8,7 +8,7 @@ use tracing::{debug, error, info, warn};
 
 use crate::{
     Settings, Shared,
-    health::redact,
+    health::prepare_for_receiver,
     senders::{Lease, Message, deliver},
 };
 
@@ -74,7 +74,9 @@ pub(crate) async fn attempt(
         return Outcome::NotSent("the integration is no longer configured".to_owned(), None);
     };
     for (_, alert) in &mut notification.alerts {
-        redact(alert, &integration.channel.scope, &|id| shared.shards.local_resource(id));
+        prepare_for_receiver(alert, &integration.channel.scope, &|id| {
+            shared.shards.local_resource(id)
+        });
     }
     deliver(shared, settings, &Message::notification(&integration.channel, notification), lease)
         .await

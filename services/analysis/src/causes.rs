@@ -85,6 +85,8 @@ struct Period {
     from: i64,
     /// Metrics before this time count as normal.
     onset: i64,
+    /// End of the search for recorded changes. A later one cannot have caused the incident.
+    changes_to: i64,
     to: i64,
 }
 
@@ -109,6 +111,7 @@ impl Request {
         let period = Period {
             from: (began - LOOKBACK).max(0),
             onset: began - LEAD,
+            changes_to: started,
             to: ended.clamp(started, started + FOLLOW_UP),
         };
         Ok(Self { subject: Subject::Incident(Box::new(incident)), period })
@@ -128,7 +131,7 @@ impl Request {
             ..=0 => Err(CausesError::EmptyRange(from)),
             1..=MAX_RANGE => Ok(Self {
                 subject: resource.map_or(Subject::Everything, Subject::Resource),
-                period: Period { from: from.0, onset: from.0, to: to.0 },
+                period: Period { from: from.0, onset: from.0, changes_to: to.0, to: to.0 },
             }),
             _ => Err(CausesError::RangeTooLong(from)),
         }

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use crate::{
     error::located,
-    included::Included,
+    included::object_lists,
     kind::{self, Kind},
     stored::ApiObject,
 };
@@ -84,6 +84,8 @@ struct Piece {
 
 #[derive(Debug, Default)]
 pub(crate) struct Composed {
+    /// The path of the main file; empty for the quick start.
+    pub(crate) main_file: String,
     pub(crate) document: Value,
     pub(crate) objects: Vec<Object>,
     /// By their pointers.
@@ -116,7 +118,7 @@ impl Finding {
 impl Composed {
     /// `files` and `applied` are mappings. `path` is that of the main file.
     pub(crate) fn new(mut files: Value, path: &str, applied: &Value, stored: &[ApiObject]) -> Self {
-        let mut composed = Self::default();
+        let mut composed = Self { main_file: path.to_owned(), ..Self::default() };
         if applied["alerts"]["receivers"].is_array() {
             composed.drop_notifications(&mut files);
         }
@@ -140,18 +142,25 @@ impl Composed {
     }
 
     fn drop_replaced_objects(&mut self, applied: &Value) {
+        let included = object_lists(&self.document);
         for kind in kind::LISTED {
             let names: BTreeSet<_> =
                 kind.items(applied).iter().filter_map(|item| kind.name_of(item)).collect();
             if names.is_empty() {
                 continue;
             }
-            kind.items_mut(&mut self.document).retain(|item| {
+            let mut stays = |item: &Value| {
                 let replaced = kind.name_of(item).filter(|name| names.contains(name));
                 self.replaced
                     .extend(replaced.iter().map(|name| format!("the {} {name}", kind.noun)));
                 replaced.is_none()
-            });
+            };
+            kind.items_mut(&mut self.document).retain(&mut stays);
+            for list in included.iter().filter(|list| list.kind == kind) {
+                if let Some(Value::Array(items)) = self.document.pointer_mut(&list.pointer) {
+                    items.retain(&mut stays);
+                }
+            }
         }
     }
 
@@ -172,17 +181,9 @@ impl Composed {
         for kind in kind::LISTED {
             self.list(kind, kind.items(&document), &Owner::File(path.to_owned()));
         }
-        let included = Included::of(&document);
-        let has_alertmanager_file = document["alerts"]["alertmanager_config_file"].is_string();
-        for (path, file) in included.alerts.iter().chain(&included.history) {
-            let owner = Owner::File(path.clone());
-            let wrapped = items(&file["items"]).iter().chain([file]).map(|object| &object["spec"]);
-            for rules in wrapped.chain([file]) {
-                self.list(kind::RULE_GROUPS, items(&rules["groups"]), &owner);
-            }
-            self.list(kind::SCRAPE_JOBS, items(&file["scrape_configs"]), &owner);
-            if has_alertmanager_file {
-                self.list(kind::RECEIVERS, items(&file["receivers"]), &owner);
+        for list in object_lists(&document) {
+            if let Some(Value::Array(items)) = document.pointer(&list.pointer) {
+                self.list(list.kind, items, &Owner::File(list.file));
             }
         }
         self.document = document;
@@ -291,10 +292,6 @@ impl Composed {
             None => Finding { layer: Layer::Files, problem },
         }
     }
-}
-
-fn items(list: &Value) -> &[Value] {
-    list.as_array().map_or(&[], Vec::as_slice)
 }
 
 #[cfg(test)]

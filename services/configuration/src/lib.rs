@@ -31,6 +31,7 @@ pub mod kind;
 mod needs;
 mod objects;
 mod peers;
+mod preserve;
 mod propose;
 mod reload;
 mod rollback;

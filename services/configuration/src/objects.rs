@@ -15,12 +15,13 @@ use crate::{
     compose::Layer,
     hidden::hide,
     kind::{self, Kind},
+    preserve::restore_integrations,
     stored::{self, StoredObject},
     untrusted,
 };
 
 /// The keys that a read adds, and that a write therefore tolerates.
-pub const ADDED_KEYS: [&str; 4] = ["managed_by", "declared_in", "version", "nodes"];
+pub const ADDED_KEYS: [&str; 5] = ["managed_by", "declared_in", "version", "nodes", "warnings"];
 const MAX_INTEGRATIONS: usize = 10;
 /// Checks cannot name a longer one.
 const MAX_SECRET_NAME_BYTES: usize = 100;
@@ -206,6 +207,10 @@ impl Configuration {
         let scoped = |mut body: Value| {
             let scope = editor.scope_for(&body, previous)?;
             set_scope(&mut body, &scope);
+            let saved = before.composed.find(kind, name);
+            if let Some(saved) = saved.filter(|saved| saved.is_from_api(kind::RECEIVERS)) {
+                restore_integrations(&mut body, saved)?;
+            }
             editor.check_secrets((self.0.build, &before), kind, &body)?;
             self.screen(kind, name, body)
         };

@@ -19,6 +19,13 @@ pub enum Period<'a> {
     Month(&'a str),
     /// A calendar year.
     Year(u64),
+    /// A custom range.
+    Between {
+        /// Its start.
+        from: WallTime,
+        /// Its end (exclusive).
+        to: WallTime,
+    },
 }
 
 impl Period<'_> {
@@ -29,6 +36,7 @@ impl Period<'_> {
             Self::Last(length) => now.minus(length)..now,
             Self::Month(month) => calendar_months(&format!("{month}-01"), 1, zone)?,
             Self::Year(year) => calendar_months(&format!("{year}-01-01"), 12, zone)?,
+            Self::Between { from, to } => from..to,
         };
         let is_retained = range.start <= now && now.since(range.start) <= MAX_PERIOD;
         is_retained.then(|| range.start..range.end.min(now))

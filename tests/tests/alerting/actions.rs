@@ -91,8 +91,7 @@ async fn two_failures_or_a_call_that_hangs_page_the_owners_until_the_target_reco
     let pages: String =
         calls(&to, "/shop", 2).await?.iter().map(|page| page.body.to_string()).collect();
     ensure!(
-        pages.contains("useless on service:shop has failed twice")
-            && pages.contains("outcome unknown"),
+        pages.contains("useless on shop has failed twice") && pages.contains("outcome unknown"),
         "{pages}"
     );
     report(&node.client(), "ok").await?;

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use crate::support::*;
 
 async fn declare(client: &Client, id: &str, check: Value) -> Result<()> {
-    let declaration = json!({"resource_type": "SERVICE", "name": "a", "labels": {"team": "shop"}, "check": check, "failures": 1, "successes": 1});
+    let declaration = json!({"resource_type": "SERVICE", "name": "Büro Köln", "labels": {"team": "shop"}, "check": check, "failures": 1, "successes": 1});
     let key = format!("{id}-{}", declaration.to_string().len());
     client.put_until_acknowledged(id, &declaration, &key, WAIT_TIMEOUT).await.map(drop)
 }
@@ -32,7 +32,7 @@ async fn chat_messages_name_the_resource_and_the_downtime_and_distinguish_remova
     declare(&client, "service:shop", check("down")).await?;
     let [title, text, color, link] = message(1).await?;
     ensure!(
-        title.starts_with("[FIRING:1] service:shop is CRITICAL: ") && color == "danger",
+        title.starts_with("[FIRING:1] Büro Köln is CRITICAL: ") && color == "danger",
         "{title}"
     );
     assert_eq!(link, format!("{base}/ui/incidents/1"));
@@ -55,7 +55,7 @@ async fn chat_messages_name_the_resource_and_the_downtime_and_distinguish_remova
     declare(&client, "service:shop", check("up")).await?;
     let [title, text, color, _] = message(2).await?;
     ensure!(
-        title.starts_with("[RESOLVED] service:shop is back up after ") && color == "good",
+        title.starts_with("[RESOLVED] Büro Köln is back up after ") && color == "good",
         "{title}"
     );
     ensure!(!text.contains("CRITICAL"), "{text}");
@@ -67,7 +67,7 @@ async fn chat_messages_name_the_resource_and_the_downtime_and_distinguish_remova
         .await?
         .success()?;
     let [title, _, color, _] = message(4).await?;
-    ensure!(title.starts_with("[REMOVED] service:old was removed") && color != "good", "{title}");
+    ensure!(title.starts_with("[REMOVED] Büro Köln was removed") && color != "good", "{title}");
     Ok(())
 }
 

@@ -133,6 +133,7 @@ async fn an_unacknowledged_incident_escalates_and_a_link_acknowledges_only_on_po
         page.contains("<button>") && page.contains("Tür &lt;!channel&gt; &amp; &lt;b&gt;"),
         "{page}"
     );
+    ensure!(page.contains(r#"href="../ui/incidents/1""#), "{page}");
     let press = async |link: &str| {
         client.send(Method::POST, link, &[], Some("by=Ann&comment=on+it".to_owned())).await
     };
@@ -187,7 +188,7 @@ async fn neither_maintenance_nor_silence_resolves_an_alert_and_a_missed_job_goes
     stdout_of(node.cli(&["maintenance", "add", "work", "host:worked-on", "--for", "1h"])?)?;
     wait_for_output(&node, &["why-not", "host:worked-on"], "the resource is in maintenance")
         .await?;
-    wait_for_output(&node, &["alerts"], "host:lost is UNKNOWN: no report for 1s").await?;
+    wait_for_output(&node, &["alerts"], "host is UNKNOWN: no report for 1s").await?;
     client.put_until_acknowledged("host:never", &brief, "never", WAIT_TIMEOUT).await?;
     let missed = &calls(&to, "/team", 3).await?[2].body["commonLabels"];
     assert_eq!(["resource_id", "severity"].map(|name| &missed[name]), ["host:never", "critical"]);

@@ -9,7 +9,7 @@ use std::{
 
 use anyhow::{Context, Result, ensure};
 use bellwether_tests::{
-    Client, Config, Method, Node, component, control, eventually,
+    Client, Config, HttpResponse, Method, Node, component, control, eventually,
     receiver::{Call, Receiver, Reply},
 };
 use serde_json::{Value, json};
@@ -84,6 +84,36 @@ pub(crate) async fn post(client: &Client, all: &[Value], fires: bool) -> Result<
         .await?
         .success()
         .map(drop)
+}
+
+/// Sends a JSON body.
+pub(crate) async fn send_json(
+    client: &Client,
+    method: Method,
+    path: &str,
+    body: &Value,
+) -> Result<HttpResponse> {
+    client.send(method, path, &[], Some(body.to_string())).await
+}
+
+/// A node with authentication.
+pub(crate) struct TeamNode {
+    pub(crate) admin: Client,
+    /// An operator for `team=shop`.
+    pub(crate) shop: Client,
+    _node: Node,
+}
+
+impl TeamNode {
+    /// Starts it with this section `alerts`. Checks and the team's receivers may connect to mocks.
+    pub(crate) async fn start(alerts: &Value) -> Result<Self> {
+        let yaml = format!("auth: {{}}\ntargets: {{allow: [127.0.0.1]}}\nalerts: {alerts}");
+        let node = Node::start(&Config::new().shards(1).extra(&yaml)).await?;
+        let client = |arguments: &[&str]| node.client().with_token(&node.token(arguments)?);
+        let admin = client(&["admin", "--role", "admin"])?;
+        let shop = client(&["shop", "--role", "operator", "-l", "team=shop"])?;
+        Ok(Self { admin, shop, _node: node })
+    }
 }
 
 pub(crate) const SUMMARY: &str = "Tür <!channel> & <b>";

@@ -151,7 +151,7 @@ async fn the_uptime_of_a_scripted_month_matches_the_expected_sums() -> Result<()
         let client = &monitor.client;
         match step {
             "declare" => {
-                let declaration = json!({"resource_type": "HOST", "name": "host", "labels": {"team": "shop"}, "check": {"push": {"ttl": "1d"}}, "failures": 1, "successes": 1});
+                let declaration = json!({"resource_type": "HOST", "name": id, "labels": {"team": "shop"}, "check": {"push": {"ttl": "1d"}}, "failures": 1, "successes": 1});
                 client.put(id, &declaration, id).await?.success()?;
                 client.observe(id, &json!({"outcome": "ok"})).await?.success()?
             }
@@ -226,6 +226,13 @@ async fn the_uptime_of_a_scripted_month_matches_the_expected_sums() -> Result<()
             && sheet.contains("\r\nhost:a,HOST,99.898"),
         "{page}\n{sheet}"
     );
+    let custom = "/api/v1/uptime/summary?from=2027-02-28T23:00:00Z&to=2027-03-31T22:00:00Z";
+    assert_eq!(
+        client.get(custom).await?.json()["overall"]["seconds"],
+        summary["overall"]["seconds"]
+    );
+    assert_eq!(client.get(&format!("{custom}&since=1d")).await?.status, 422);
+    assert_eq!(client.get("/api/v1/uptime/summary?to=2027-03-31T22:00:00Z").await?.status, 422);
     // The status page splits outages at midnight in its own time zone.
     let status = client.get("/status/shop.json").await?.success()?.json();
     for (index, date, state, percent) in [
@@ -314,7 +321,7 @@ async fn a_token_with_a_selector_sees_only_its_own_removed_resources() -> Result
         let client = node.client().with_token(&token)?;
         assert_eq!(client.get("/api/v1/uptime/host:a/timeline").await?.status, status);
         let report = client.get("/api/v1/uptime/report?format=csv").await?.success()?;
-        assert_eq!(report.text.matches("host:a").count(), rows);
+        assert_eq!(report.text.matches("\nhost:a,").count(), rows);
     }
     Ok(())
 }

@@ -76,8 +76,8 @@ async fn the_slow_dependency_is_the_first_suspect_and_an_unrelated_one_is_none()
     let found = causes(&client, &format!("from={from}&resource_id=service:shop")).await?;
     let suspects = lines(&found["suspects"], &["resource_id", "usual", "value", "summary"]);
     let expected = [
-        "service:db 20.0 900.0 latency_ms rose from 20 to 900; service:shop depends on it through service:api",
-        "service:api 20.0 900.0 latency_ms rose from 20 to 900; service:shop depends on it",
+        "service:db 20.0 900.0 latency_ms rose from 20 to 900; shop depends on it through api",
+        "service:api 20.0 900.0 latency_ms rose from 20 to 900; shop depends on it",
     ];
     assert_eq!(suspects, expected, "{found}");
     assert_eq!(found["suspects"][0]["path"], json!(["service:db", "service:api", "service:shop"]));
@@ -138,18 +138,19 @@ async fn an_incident_of_a_rule_finds_the_failed_dependency_and_earlier_incidents
 
     report(&client, "db", "critical", json!({})).await?;
     let own = causes(&client, &incident(&client, "service:db").await?).await?;
-    assert_eq!(lines(&own["suspects"], &["resource_id"]), ["service:db"]);
+    assert_eq!(own["suspects"], json!([]), "a failure is no evidence against itself");
+    let earlier = causes(&client, &format!("incident={}", unknown["incident"])).await?;
+    assert_eq!(earlier["suspects"], json!([]), "the database failed after it began");
+    assert_eq!(earlier["changes"], unknown["changes"]);
     let found = fire("shop").await?;
     assert_eq!(found["resources"], json!(["service:shop"]));
     assert_eq!(lines(&found["suspects"], &["resource_id", "metric"]), ["service:db null"]);
     let similar = lines(&found["similar"], &["reason"]);
-    assert_eq!(
-        similar,
-        ["caused by the suspect service:db", "same alerting rule: Errors"],
-        "{found}"
-    );
+    assert_eq!(similar, ["caused by the suspect db", "same alerting rule: Errors"], "{found}");
     let text = node.cli_via_socket(&["causes", &found["incident"].to_string()])?;
-    assert!(text.contains("Suspects\n1. service:db, since "), "{text}");
+    assert!(text.contains("Suspects\n1. db, since "), "{text}");
+    let unplaced = fire("unknown").await?;
+    assert_eq!(lines(&unplaced["suspects"], &["resource_id"]), ["service:db"]);
     Ok(())
 }
 

@@ -9,7 +9,7 @@ use crate::access::AccessScope;
 const SNMP_LABELS: [&str; 7] =
     ["address", "location", "device", "port", "alias", "uplink", "seen_up"];
 
-pub(super) fn check_own(scope: &AccessScope, spec: &ResourceSpec) -> Result<(), String> {
+pub(crate) fn check_own(scope: &AccessScope, spec: &ResourceSpec) -> Result<(), String> {
     if !scope.includes(&spec.labels) {
         return Err(format!(
             "{}: you can only change resources that match {}",

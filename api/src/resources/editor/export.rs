@@ -10,7 +10,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use model::{
-    ResourceSpec,
+    Owner, ResourceSpec,
     decode::Problems,
     spec::{Origin, SpecDecoder},
 };
@@ -45,7 +45,13 @@ pub(crate) async fn get_declaration(
 ) -> Result<Response, ApiError> {
     let (stamp, row) = find(&api, &id, Consistency::Linearizable).await?;
     let tag = [(ETAG, EntityTag::of(&row.resource).value())];
-    Ok((stamp, tag, Json(export(&api, &row.resource.spec))).into_response())
+    let mut exported = export(&api, &row.resource.spec);
+    if let Some(configuration) = &api.hooks().configuration
+        && row.resource.identity.owner == Owner::Config
+    {
+        exported.file = configuration.latest().main_file().map(str::to_owned);
+    }
+    Ok((stamp, tag, Json(exported)).into_response())
 }
 
 /// Validates a declaration without saving it, and proposes an id if it has none.
@@ -64,7 +70,12 @@ pub(crate) async fn validate_check(
 
 fn export(api: &ApiState, spec: &ResourceSpec) -> ExportedDeclaration {
     let yaml = yaml(&for_file(api, spec));
-    ExportedDeclaration { id: spec.id.to_string(), yaml, declaration: declaration(api, spec) }
+    ExportedDeclaration {
+        id: spec.id.to_string(),
+        yaml,
+        declaration: declaration(api, spec),
+        file: None,
+    }
 }
 
 /// Returns a declaration as an item of `resources`.

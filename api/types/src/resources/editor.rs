@@ -22,6 +22,10 @@ pub struct ExportedDeclaration {
     pub declaration: Map<String, Value>,
     /// The same as a configuration file.
     pub yaml: String,
+    /// The main configuration file, if it or a file in its `conf.d` declares the resource.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub file: Option<String>,
 }
 
 /// A schema has its keys in alphabetical order. These common ones come first instead.

@@ -6,7 +6,10 @@ use alerts::{Alert, HEALTH_ALERT_NAME, HIDDEN_RESOURCE, NAME, Scope, replace_wor
 use model::{Resource, ResourceId};
 
 use super::causes::CAUSED_BY;
-use crate::Pager;
+use crate::{Pager, display};
+
+/// The annotations of a health alert that can name other resources.
+const RELATED_ANNOTATIONS: [&str; 4] = ["summary", "reason", "cause", "affected"];
 
 impl Pager {
     /// Returns an alert without the ids, names and reasons of resources outside the scope.
@@ -18,11 +21,26 @@ impl Pager {
     }
 }
 
-pub(crate) fn redact(
+/// Redacts an alert for a receiver with this scope, and names the resources that remain.
+pub(crate) fn prepare_for_receiver(
     alert: &mut Alert,
     scope: &Scope,
     lookup: &dyn Fn(&ResourceId) -> Option<Arc<Resource>>,
 ) {
+    redact(alert, scope, lookup);
+    if alert.label(NAME) != HEALTH_ALERT_NAME {
+        return;
+    }
+    let visible =
+        |id: &ResourceId| lookup(id).filter(|row| scope.selector().matches(&row.spec.labels));
+    for key in RELATED_ANNOTATIONS {
+        if let Some(text) = alert.annotations.get_mut(key) {
+            display::replace_ids(text, &visible);
+        }
+    }
+}
+
+fn redact(alert: &mut Alert, scope: &Scope, lookup: &dyn Fn(&ResourceId) -> Option<Arc<Resource>>) {
     // The team wrote these texts itself, and could otherwise test which ids exist.
     if scope.contains(&alert.scope) {
         return;

@@ -41,7 +41,7 @@ struct Routed {
 impl RecipientCache {
     fn get(&mut self, row: &Resource, level: Option<Level>, settings: &Settings) -> &Routed {
         let route = || {
-            let labels = text::labels_of(row, level, true, settings);
+            let labels = text::labels_of(&row.spec, row.status(), level, true, settings);
             let recipients = settings.dispatch.recipients(&labels);
             Routed { spec: Arc::clone(&row.spec), status: row.status(), level, labels, recipients }
         };

@@ -149,7 +149,7 @@ impl Unconfirmed {
                 Some(row) if (situation.coverage)(row.id()) == Coverage::Cluster => {
                     let summary = format!(
                         "the alert for {} is withdrawn; the cluster pages if the outage continues",
-                        row.id()
+                        crate::display::name(&row)
                     );
                     labels([("summary", summary)])
                 }

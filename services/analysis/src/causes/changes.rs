@@ -16,6 +16,8 @@ use topology::Topology;
 use super::Period;
 
 const MAX_CHANGES: usize = 50;
+/// A rollout or scaling is dated by the first sample that shows it, which can be two steps of 15 s later.
+const SAMPLING_DELAY_MILLIS: i64 = 30_000;
 
 /// The kinds of change. If the list is truncated, the last ones are dropped first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -65,7 +67,8 @@ impl<'a> Changes<'a> {
     /// Adds events, given oldest first. The pods that a workload created and removed count as one change.
     pub(super) fn add_events(&mut self, events: &[Event]) {
         let mut churn = BTreeMap::<usize, (i64, usize, usize)>::new();
-        for event in events {
+        let end = self.period.changes_to;
+        for event in events.iter().filter(|event| event.time.0 <= end) {
             let id = event.resource_id.as_str();
             let is_churn = matches!(event.kind, EventKind::Declared | EventKind::Removed);
             if let Some(workload) = self.topology.workload_of(id).filter(|_| is_churn) {
@@ -152,6 +155,7 @@ impl<'a> Changes<'a> {
 
     /// Returns the changes to list, and the number of all.
     pub(super) fn into_views(mut self) -> (Vec<RecordedChangeView>, usize) {
+        self.all.retain(|change| change.earliest_time() <= self.period.changes_to);
         let total = self.all.len();
         self.all.sort_by_key(|change| (!change.related, change.kind, Reverse(change.at)));
         self.all.truncate(MAX_CHANGES);
@@ -165,6 +169,14 @@ impl<'a> Changes<'a> {
             related,
         };
         (self.all.into_iter().map(view).collect(), total)
+    }
+}
+
+impl Change {
+    /// Returns the time from which it may have taken effect. Only a likely cause gets the benefit of the doubt.
+    fn earliest_time(&self) -> i64 {
+        let is_sampled = matches!(self.kind, ChangeKind::Rollout | ChangeKind::Scaling);
+        if is_sampled && self.related { self.at - SAMPLING_DELAY_MILLIS } else { self.at }
     }
 }
 

@@ -1,9 +1,10 @@
 //! Gathers the inputs of a request, and builds its response.
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 
+use alerts::{HEALTH_ALERT_NAME, NAME};
 use analysis::HOUR;
-use api_types::causes::CausesView;
+use api_types::causes::{CausesView, SuspectView};
 use history::QueryContext;
 use model::{Labels, WallTime, event::Event};
 use raft::{ConfigVersion, MaintenanceView, ReadError, Shards};
@@ -27,8 +28,8 @@ const EXPIRED: &str = "Events are retained for 7 days, so older changes may be m
 const NO_QUORUM: &str = "Configuration versions and maintenance windows are unavailable.";
 const FOREIGN_CAUSE: &str = "The cause is a resource outside your scope.";
 const NO_CHANGE: &str = "No change was recorded in this period.";
-const NO_RESOURCE: &str =
-    "The incident's alerts name no known resource, so any resource can be a suspect.";
+const NO_RESOURCE: &str = "The incident's alerts name no known resource, so only failures shortly before it are suspects.";
+const NO_SUSPECT: &str = "No suspect: no other failure and no unusual metric was found.";
 
 /// A request, with the inputs that must be read asynchronously.
 pub(super) struct Inquiry {
@@ -84,8 +85,10 @@ impl Inquiry {
             notes.push(FOREIGN_CAUSE.to_owned());
         }
         // Suspects go first, because the search for changes reads all resources, and may use up the time.
-        let suspects =
+        let mut suspects =
             self.candidates(&topology, &related).rank(&symptoms, reader.as_ref(), &mut notes);
+        suspects.retain(|suspect| !self.only_repeats_alert(suspect));
+        notes.extend(suspects.is_empty().then(|| NO_SUSPECT.to_owned()));
         let (changes, total_changes) =
             self.changes(&topology, &related, reader.as_ref()).into_views();
         notes.extend((total_changes == 0).then(|| NO_CHANGE.to_owned()));
@@ -100,7 +103,17 @@ impl Inquiry {
             suspects,
             similar: Vec::new(),
             notes,
+            names: BTreeMap::new(),
         })
+    }
+
+    /// True if the only evidence against a suspect is the failure that the incident is about.
+    fn only_repeats_alert(&self, suspect: &SuspectView) -> bool {
+        let Subject::Incident(incident) = &self.subject else { return false };
+        let mut names = incident.alerts.iter().filter_map(|alert| alert.labels.get(NAME));
+        suspect.metric.is_none()
+            && suspect.resource_id == incident.cause
+            && names.any(|name| name == HEALTH_ALERT_NAME)
     }
 
     /// Returns the related resources, or else all, starting with those that have events.
@@ -109,7 +122,12 @@ impl Inquiry {
             return Candidates::new(topology, related.to_vec(), &self.events, self.period);
         }
         let all = distinct(self.with_events(topology).chain(0..topology.rows.len()));
-        Candidates::new(topology, all, &self.events, self.period).without_symptom(self.period)
+        let candidates =
+            Candidates::new(topology, all, &self.events, self.period).without_symptom(self.period);
+        match self.subject {
+            Subject::Incident(_) => candidates.failing_before(self.period),
+            Subject::Resource(_) | Subject::Everything => candidates,
+        }
     }
 
     fn changes<'a>(

@@ -92,5 +92,12 @@ fn symptom(incident: &Incident) -> String {
         let last = word.trim_end_matches(':').rsplit(':').next();
         !word.bytes().any(|byte| byte.is_ascii_digit()) && last != Some(name)
     };
-    incident.title.split_whitespace().filter(is_common).collect::<Vec<_>>().join(" ")
+    // The title of a health alert starts with a display name, which can have any words.
+    let statuses = [" is CRITICAL", " is WARNING", " is UNKNOWN"];
+    let start = statuses.iter().filter_map(|status| incident.title.find(status)).min();
+    incident.title[start.unwrap_or(0)..]
+        .split_whitespace()
+        .filter(is_common)
+        .collect::<Vec<_>>()
+        .join(" ")
 }

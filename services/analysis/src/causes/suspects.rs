@@ -21,8 +21,6 @@ const MAX_SUSPECTS: usize = 3;
 const LATENCY: &str = "latency_ms";
 const NO_HISTORY: &str = "The history is unavailable, so metrics were not compared.";
 const NO_METRICS: &str = "No metrics were recorded in this period, so none were compared.";
-const NO_SUSPECT: &str =
-    "No suspect: nothing relevant failed, and no metric was found to be unusual.";
 
 /// The resources that may be the cause, nearest to the symptom first.
 pub(super) struct Candidates<'a> {
@@ -69,6 +67,15 @@ impl<'a> Candidates<'a> {
         self
     }
 
+    /// Keeps the resources that became unhealthy shortly before an incident. Among many unrelated resources, some metric
+    /// is always unusual, so that alone is no evidence.
+    pub(super) fn failing_before(mut self, period: Period) -> Self {
+        let lead = period.onset..=period.changes_to;
+        self.problems.retain(|_, problem| lead.contains(&problem.since.0));
+        self.positions.retain(|at| self.problems.contains_key(at));
+        self
+    }
+
     /// Returns the likely causes, and adds the limits of the evidence to `notes`. The symptoms are the first candidates.
     pub(super) fn rank(
         &self,
@@ -76,6 +83,9 @@ impl<'a> Candidates<'a> {
         reader: Option<&Reader<'_>>,
         notes: &mut Vec<String>,
     ) -> Vec<SuspectView> {
+        if self.positions.is_empty() {
+            return Vec::new();
+        }
         let mut components = self.components(symptoms);
         let own: Vec<usize> = (0..symptoms.len()).collect();
         let compare = |components: &[Component]| {
@@ -103,7 +113,6 @@ impl<'a> Candidates<'a> {
             }
         }
         self.add_unexplained(&own, &components, &mut found);
-        notes.extend(found.is_empty().then(|| NO_SUSPECT.to_owned()));
         found.iter().map(|suspect| self.view(suspect)).collect()
     }
 

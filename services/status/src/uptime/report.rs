@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use jiff::{Timestamp, tz::TimeZone};
-use model::{Millis, WallTime, uptime::UptimeTotals};
+use model::{Millis, ResourceId, WallTime, uptime::UptimeTotals};
 use pager::Summary;
 
 use crate::escape_html;
@@ -19,11 +19,9 @@ fn percent(ratio: Option<f64>) -> String {
 
 /// Renders one row per resource. `degraded` is the share of the time in WARNING that counts as downtime.
 #[must_use]
-pub fn csv(summary: &Summary, degraded: f64) -> String {
-    let head = "resource_id,resource_type,uptime_percent,coverage_percent,healthy_seconds,warning_seconds,critical_seconds,unknown_seconds,maintenance_seconds\r\n";
+pub fn csv(summary: &Summary, degraded: f64, name_of: &dyn Fn(&ResourceId) -> String) -> String {
+    let head = "resource_id,resource_type,uptime_percent,coverage_percent,healthy_seconds,warning_seconds,critical_seconds,unknown_seconds,maintenance_seconds,name\r\n";
     let rows = summary.resources.iter().map(|(id, kind, uptime_totals)| {
-        // Ids contain no commas or quotes, but a spreadsheet could treat a leading `-` or `@` as a formula.
-        let guard = if id.as_str().starts_with(['-', '@']) { "'" } else { "" };
         let seconds = [
             uptime_totals.up,
             uptime_totals.degraded,
@@ -33,13 +31,25 @@ pub fn csv(summary: &Summary, degraded: f64) -> String {
         ]
         .map(|millis| (millis as f64 / 1e3).to_string());
         format!(
-            "{guard}{id},{kind},{},{},{}\r\n",
+            "{},{kind},{},{},{},{}\r\n",
+            csv_field(id.as_str()),
             percent(uptime_totals.availability(degraded)),
             percent(uptime_totals.coverage()),
-            seconds.join(",")
+            seconds.join(","),
+            csv_field(&name_of(id))
         )
     });
     [head.to_owned()].into_iter().chain(rows).collect()
+}
+
+/// Quotes a field as in RFC 4180, and keeps a spreadsheet from evaluating it as a formula.
+fn csv_field(text: &str) -> String {
+    let guard = if text.trim_start().starts_with(['=', '+', '-', '@']) { "'" } else { "" };
+    if text.contains([',', ';', '"', '\r', '\n']) {
+        format!("\"{guard}{}\"", text.replace('"', "\"\""))
+    } else {
+        format!("{guard}{text}")
+    }
 }
 
 fn span(millis: f64) -> String {
@@ -84,7 +94,13 @@ fn table(title: &str, headings: &[&[&str]], rows: impl Iterator<Item = Vec<Strin
 
 /// Renders the body of the HTML page. `degraded` is the share of the time in WARNING that counts as downtime.
 #[must_use]
-pub fn page(summary: &Summary, period: &Range<WallTime>, zone: &TimeZone, degraded: f64) -> String {
+pub fn page(
+    summary: &Summary,
+    period: &Range<WallTime>,
+    zone: &TimeZone,
+    degraded: f64,
+    name_of: &dyn Fn(&ResourceId) -> String,
+) -> String {
     let local = |at: WallTime| {
         Timestamp::from_millisecond(at.0)
             .unwrap_or_default()
@@ -122,7 +138,7 @@ pub fn page(summary: &Summary, period: &Range<WallTime>, zone: &TimeZone, degrad
     });
     let outages = summary.outages.iter().map(|pager::Outage { resource, span: one }| {
         vec![
-            resource.to_string(),
+            name_of(resource),
             local(one.time.start),
             span(one.time.end.since(one.time.start).0 as f64),
             one.reason.clone(),
@@ -154,7 +170,7 @@ pub fn page(summary: &Summary, period: &Range<WallTime>, zone: &TimeZone, degrad
             worst
                 .iter()
                 .take(MAX_ROWS)
-                .map(|(id, _, uptime_totals)| sums(id.as_str(), uptime_totals, degraded)),
+                .map(|(id, _, uptime_totals)| sums(&name_of(id), uptime_totals, degraded)),
         ),
         format!(
             "<h2>How this is counted</h2><p>A resource is down while it is CRITICAL, and for {} % of the time in WARNING. Checks that failed before it \

@@ -1,6 +1,6 @@
 //! API representations of uptime.
 
-use std::ops::Range;
+use std::{collections::BTreeMap, ops::Range};
 
 use api_types::uptime::{ObjectiveView, SpanView, SummaryView, UptimeView, percent};
 use model::WallTime;
@@ -58,5 +58,6 @@ pub fn summary_view(
             .map(|one| SpanView::of(&one.resource, &one.span))
             .collect(),
         objectives: objectives.collect(),
+        names: BTreeMap::new(),
     }
 }

@@ -79,7 +79,8 @@ async fn every_kind_is_created_changed_and_deleted_with_preconditions() -> Resul
     ] {
         life_cycle(&client, kind, &first, &change).await.context(kind)?;
     }
-    let redacted = get(&client, "receivers/anna").await?;
+    let mut redacted = get(&client, "receivers/anna").await?;
+    redacted["webhook_configs"][0]["max_alerts"] = json!(5);
     expect_status(&put(&client, "receivers/anna", &redacted).await?, 400, "a body with ***")
 }
 

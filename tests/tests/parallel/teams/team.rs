@@ -105,6 +105,8 @@ impl Team {
             "infrastructure/resources/{id}/ports" => json!({}),
             "infrastructure/maintenance/{name}" => json!({"resource_ids": [self.resource("web")],
                 "reason": name, "starts_at": hours_from_now(5).to_string(), "ends_at": hours_from_now(6).to_string()}),
+            "routing/preview" => json!({"items": [{"labels": {"alertname": "Backlog"}},
+                {"resource": {"type": "SERVICE", "name": name}}]}),
             "checks/guess" => json!({"target": self.mock.url}),
             "secrets/{name}" => {
                 json!({"value": self.object("password"), "origins": [self.mock.url]})
@@ -165,7 +167,10 @@ impl Team {
 
     pub(super) async fn observe(&self, role: &str, outcome: &str) -> Result<()> {
         let path = format!("{RESOURCES}/{}/observations", self.resource(role));
-        self.caller.post(&path, &json!({"outcome": outcome, "message": self.name})).await.map(drop)
+        // The disk gets a forecast.
+        let metrics = json!({"disk_usage_percent": 5});
+        let observation = json!({"outcome": outcome, "message": self.name, "metrics": metrics});
+        self.caller.post(&path, &observation).await.map(drop)
     }
 
     pub(super) async fn create_objects(&mut self) -> Result<()> {
@@ -180,6 +185,11 @@ impl Team {
             self.put(&format!("{collection}/{{name}}"), &self.object_path(collection)).await?;
         }
         self.put("/metrics/job", "/metrics/job/shared").await?;
+        // A failing drive gets a recommendation.
+        let host = self.object("db");
+        let drive =
+            format!("smartctl_device_smart_status{{device=\"sda\",instance=\"{host}\"}} 0\n");
+        self.caller.put("/metrics/job/drives", &drive.into()).await?;
 
         let overrides = self.object_path("schedules") + "/overrides";
         let shift_override = self.post("schedules/{name}/overrides", &overrides).await?;

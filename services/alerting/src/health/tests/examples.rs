@@ -199,9 +199,7 @@ fn a_job_pages_its_owner_with_the_owners_labels_once_its_ttl_has_passed() {
         ["dba", "page", "night"]
     );
     sim.set("backup", Healthy);
-    assert!(
-        sim.run(300)[0].alerts[0].1.summary().starts_with("host:backup is reporting again after ")
-    );
+    assert!(sim.run(300)[0].alerts[0].1.summary().starts_with("backup is reporting again after "));
 }
 
 #[test]
@@ -386,8 +384,8 @@ fn an_alert_names_its_target_without_secrets_and_ends_as_a_recovery_or_a_removal
         .map(|(_, one)| (one.is_removed, one.summary().to_owned()))
         .collect();
     let expected = [
-        (false, "host:shop is back up after 4 min"),
-        (true, "host:old was removed from monitoring, still failing after 4 min"),
+        (false, "shop is back up after 4 min"),
+        (true, "old was removed from monitoring, still failing after 4 min"),
     ];
     assert_eq!(ends, expected.map(|(is_removed, text)| (is_removed, text.to_owned())).into());
 }
@@ -431,10 +429,11 @@ fn the_summary_names_a_device_whose_id_does_not() {
     sim.edit("192.0.2.2", |row| {
         let spec = Arc::make_mut(&mut row.spec);
         (spec.resource_type, spec.name) = (ResourceType::NetworkDevice, "floor".into());
+        row.identity.owner = model::Owner::Source("source:office".to_owned());
     });
     let effect = crate::health::DependencyEffect::default();
     let all = crate::health::text::annotations(&sim.rows[&id("192.0.2.2")], &effect);
-    assert_eq!(all["summary"], "host:192.0.2.2 (floor) is CRITICAL: as the test says");
+    assert_eq!(all["summary"], "floor (host:192.0.2.2) is CRITICAL: as the test says");
 }
 
 /// Returns a volume that becomes UNKNOWN this many seconds after its source has become WARNING.

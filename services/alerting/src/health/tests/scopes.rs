@@ -4,7 +4,7 @@ use alerts::{DesiredAlert, Scope, labels};
 use model::HealthStatus::Critical;
 
 use super::*;
-use crate::health::redact;
+use crate::health::prepare_for_receiver;
 
 fn scoped(name: &str) -> Value {
     let mut receiver = chat(name);
@@ -57,7 +57,7 @@ fn a_team_learns_who_was_notified_of_another_teams_cause_but_not_what_it_is() {
         let notification = sent.iter().find(|one| one.receiver == receiver).unwrap();
         let mut alert = notification.alerts[0].1.clone();
         let scope = sim.settings.dispatch.scope_of(receiver);
-        redact(&mut alert, scope, &|id| sim.rows.get(id).cloned());
+        prepare_for_receiver(&mut alert, scope, &|id| sim.rows.get(id).cloned());
         alert.annotations
     };
     assert_eq!(

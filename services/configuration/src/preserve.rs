@@ -1,0 +1,86 @@
+//! Preserves the credentials of a receiver that a client writes back with hidden values.
+//!
+//! Invariant: an integration is restored as a whole, and only if it is unchanged. Its credentials therefore cannot be
+//! combined with another address, proxy, recipient or TLS setting.
+
+use model::{
+    decode::{Problem, child},
+    redact::REDACTED,
+};
+use serde_json::Value;
+
+use crate::{Error, Object};
+
+/// The end of the keys that list a receiver's integrations, such as `slack_configs`.
+const INTEGRATIONS_SUFFIX: &str = "_configs";
+const STILL_HIDDEN: &str = "is a hidden value, which is kept only if its integration is unchanged; give it again, or name a secret";
+
+/// Replaces each integration in `body` that is exactly as the API shows it with the saved one.
+///
+/// # Errors
+/// Another integration has a hidden value.
+pub(crate) fn restore_integrations(body: &mut Value, saved: &Object) -> Result<(), Error> {
+    let shown = Value::Object(saved.settings());
+    let mut problems = Vec::new();
+    let entries = body.as_object_mut().into_iter().flatten();
+    for (key, list) in entries.filter(|(key, _)| key.ends_with(INTEGRATIONS_SUFFIX)) {
+        let written = list.clone();
+        for (index, integration) in list.as_array_mut().into_iter().flatten().enumerate() {
+            match saved_position(index, &written, &shown[key]) {
+                Some(position) => integration.clone_from(&saved.document[key][position]),
+                None => report_hidden(
+                    integration,
+                    &format!("{}/{index}", child("", key)),
+                    &mut problems,
+                ),
+            }
+        }
+    }
+    if problems.is_empty() { Ok(()) } else { Err(Error::Invalid(problems)) }
+}
+
+/// Finds an item of the list `written` in the list `shown`.
+///
+/// Integrations that differ only in their credentials look the same. They are paired in order, unless their number has
+/// changed: it is then unknown which one was removed.
+fn saved_position(index: usize, written: &Value, shown: &Value) -> Option<usize> {
+    let integration = &written[index];
+    let before: Vec<usize> = positions(shown, integration).collect();
+    if before.is_empty() {
+        return None;
+    }
+    let after: Vec<usize> = positions(written, integration).take(before.len() + 1).collect();
+    let rank = after.iter().position(|position| *position == index)?;
+    (after.len() == before.len()).then(|| before[rank])
+}
+
+fn positions(list: &Value, wanted: &Value) -> impl Iterator<Item = usize> {
+    let items = list.as_array().into_iter().flatten().enumerate();
+    items.filter_map(move |(position, item)| (item == wanted).then_some(position))
+}
+
+/// Also searches headers and payloads, in which a placeholder would otherwise be saved as the new value.
+fn report_hidden(value: &Value, pointer: &str, problems: &mut Vec<Problem>) {
+    match value {
+        Value::Array(items) => {
+            for (index, item) in items.iter().enumerate() {
+                report_hidden(item, &format!("{pointer}/{index}"), problems);
+            }
+        }
+        Value::Object(entries) => {
+            for (key, entry) in entries {
+                report_hidden(entry, &child(pointer, key), problems);
+            }
+        }
+        Value::String(text) if is_hidden(text) => {
+            problems.push(Problem { pointer: pointer.to_owned(), detail: STILL_HIDDEN.to_owned() });
+        }
+        _ => {}
+    }
+}
+
+/// Asterisks in a message template are Markdown, so only a whole value or a part of a URL counts.
+fn is_hidden(text: &str) -> bool {
+    let mut before = text.match_indices(REDACTED).map(|(at, _)| &text[..at]);
+    text == REDACTED || text.contains("://") && before.any(|start| start.ends_with(['/', '=']))
+}
