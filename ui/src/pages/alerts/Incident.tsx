@@ -23,6 +23,7 @@ import { AddNoteButton, Assignment, CloseIncidentButton, Notes } from "./handlin
 import { AlertLabels } from "./labels";
 import { equalityMatchers } from "./matchers";
 import { SilenceDialog } from "./SilenceDialog";
+import "../../styles/alerts.css";
 
 // Acknowledging must not wait for the chart library and the PromQL parser.
 const IncidentChart = lazy(() => import("./IncidentChart"));
@@ -35,7 +36,7 @@ function WhatIsBroken({ incident }: Props) {
   const { started_at: start, ended_at: end, runbook, severity, acknowledged_by } = incident;
   return (
     <Card title="What is broken?">
-      <p className="large-value">{incident.title}</p>
+      <p className="incident-title">{incident.title}</p>
       <p className="tools">
         <Badge>{!end && acknowledged_by ? `Acknowledged by ${acknowledged_by}` : capitalize(incident.state)}</Badge>
         {severity && <Badge title="Severity">{capitalize(severity)}</Badge>}

@@ -150,7 +150,7 @@ function ResourceHistory({ incident, resource }: { incident: Incident; resource:
     const { warning, critical } = thresholdFor(resource.thresholds, name);
     const title = readableName(name.split(":")[0] ?? name, Object.keys(resource.check)[0]);
     return (
-      <div key={name}>
+      <div key={name} className="incident-metric">
         <h3>{title}</h3>
         <Chart
           title={title}
@@ -172,7 +172,7 @@ function ResourceHistory({ incident, resource }: { incident: Incident; resource:
       <QueryView query={metrics}>{({ charts, period }) => charts.map((lines) => chart(lines, period))}</QueryView>
       <QueryView query={health}>
         {({ timeline, period }) => (
-          <div>
+          <div className="incident-health">
             <HealthTimeline timeline={timeline} period={fitPeriod(period, starts)} />
             <Axis period={fitPeriod(period, starts)} />
           </div>

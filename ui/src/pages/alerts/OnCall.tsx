@@ -4,7 +4,7 @@ import { objectPath, useObjects } from "../../api/objects";
 import { usePermissions } from "../../api/session";
 import { useQuery } from "../../api/useQuery";
 import { now } from "../../base/clock";
-import { count, formatDuration, formatTimestamp } from "../../base/format";
+import { count, formatDuration } from "../../base/format";
 import { ShowMore } from "../../components/analysis/parts";
 import { Card, type Column, Empty, Heading, Hint, QueryView, StatList, Table, Warning } from "../../components/layout";
 import { Menu } from "../../components/Menu";
@@ -27,9 +27,21 @@ interface Shifts {
 
 const DAY = 86_400_000;
 const DAYS = 14;
+
+/** People plan shifts by weekday. */
+const handover = new Intl.DateTimeFormat("en-GB", {
+  weekday: "short",
+  day: "numeric",
+  month: "short",
+  hour: "2-digit",
+  minute: "2-digit",
+  timeZoneName: "short",
+});
+const formatHandover = (at: string): string => handover.format(new Date(at));
+
 const PERIOD_COLUMNS: Column<Period>[] = [
-  { name: "From", cell: ({ from }) => formatTimestamp(from) },
-  { name: "To", cell: ({ to }) => formatTimestamp(to) },
+  { name: "From", cell: ({ from }) => formatHandover(from) },
+  { name: "To", cell: ({ to }) => formatHandover(to) },
 ];
 
 function Uncovered({ periods }: { periods: Period[] }) {
@@ -39,7 +51,7 @@ function Uncovered({ periods }: { periods: Period[] }) {
   return (
     <Warning>
       No one is on call for {formatDuration(total)} of the next {DAYS} days, in {count(periods.length, "gap")}. The
-      first starts on {formatTimestamp(first.from)}.
+      first starts on {formatHandover(first.from)}.
     </Warning>
   );
 }
@@ -83,7 +95,7 @@ function Turns({ shifts: { items, rotation } }: { shifts: Shifts }) {
     <StatList
       all={[
         ["On call now", current?.receiver ?? "No one"],
-        ["Next", next ? (next.receiver ?? "No one") : "–", next && `from ${formatTimestamp(next.from)}`],
+        ["Next", next ? (next.receiver ?? "No one") : "–", next && `from ${formatHandover(next.from)}`],
         ["Rotation", rotation.join(" → ")],
       ]}
     />

@@ -37,7 +37,7 @@ function SavedIntegration({ saved: { kind, settings }, change }: { saved: Integr
   return (
     <div className="tools">
       <b>{kindName(kind)}</b>
-      <span className="muted grow">{address}</span>
+      <span className="muted grow">{address === "***" ? "Its URL is saved and hidden." : address}</span>
       <button type="button" aria-label={`Change ${kindName(kind)}`} onClick={change}>
         Change
       </button>

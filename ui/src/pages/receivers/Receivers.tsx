@@ -13,6 +13,7 @@ import { runAction } from "../../components/toasts";
 import { MatcherBadges } from "../alerts/labels";
 import { kindName, RECEIVERS, receiverMatchers } from "./model";
 import { ReceiverDialog } from "./ReceiverDialog";
+import "../../styles/alerts.css";
 
 /** Covers two attempts with the longest timeout that an integration can have. */
 const TEST_TIMEOUT = 250_000;
@@ -76,7 +77,7 @@ export default function Receivers() {
   const query = useQuery<Omit<ReceiverList, "items"> & { items: Listed[] }>("/api/v1/receivers", 10);
   const { addButton, addAsYaml, actions, dialog } = useObjectActions(RECEIVERS, ReceiverDialog);
   const buttons = (one: Listed) => (
-    <span className="tools">
+    <span className="tools receiver-actions">
       {one.kinds.length > 0 && <TestButton name={one.name} />}
       {actions(one)}
     </span>

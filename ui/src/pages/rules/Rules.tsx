@@ -142,16 +142,21 @@ function Group({ group, rows }: { group: RuleGroup; rows: Row[] }) {
     const matchers = equalityMatchers({ alertname, ...groupLabels({ scope: group.scope }) });
     setDialog(<SilenceDialog silence={{ matchers }} close={close} />);
   };
+  const verb = isEditable ? "Edit" : "View";
   const actions = (row: Row) => (
-    <Menu
-      label={`More actions for rule ${ruleName(row.rule)}`}
-      items={[
-        { name: isEditable ? "Edit" : "View", select: () => navigate(rulePage(row)) },
-        { name: "Open in Explore", select: () => navigate(buildUrl("/explore", { expr: row.rule.expr })) },
-        canWrite && !!row.rule.alert && { name: "Silence", select: () => silence(ruleName(row.rule)) },
-        isEditable && { name: "Delete", select: () => setDialog(<DeleteRule row={row} close={close} />) },
-      ]}
-    />
+    <span className="tools row-actions">
+      <Link href={rulePage(row)} className="button" aria-label={`${verb} rule ${ruleName(row.rule)}`}>
+        {verb}
+      </Link>
+      <Menu
+        label={`More actions for rule ${ruleName(row.rule)}`}
+        items={[
+          { name: "Open in Explore", select: () => navigate(buildUrl("/explore", { expr: row.rule.expr })) },
+          canWrite && !!row.rule.alert && { name: "Silence", select: () => silence(ruleName(row.rule)) },
+          isEditable && { name: "Delete", select: () => setDialog(<DeleteRule row={row} close={close} />) },
+        ]}
+      />
+    </span>
   );
   const addRule = { name: "Add rule to group", select: () => navigate(buildUrl("/rules/edit", { group: group.name })) };
   const tools = (
