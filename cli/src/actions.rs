@@ -1,4 +1,4 @@
-//! `bellwether actions`.
+//! `bellwether action`.
 
 mod args;
 mod format;
@@ -39,7 +39,7 @@ pub async fn run(
         ActionsCommand::Stop(author) => (
             "stop",
             author,
-            "All actions are stopped until an administrator runs `bellwether actions resume`.\n",
+            "All actions are stopped until an administrator runs `bellwether action resume`.\n",
         ),
         ActionsCommand::Resume(author) => ("resume", author, "Actions are resumed.\n"),
     };

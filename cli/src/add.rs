@@ -1,30 +1,39 @@
-//! `bellwether add`: monitors a URL or address. The node guesses the check, as it does for the dashboard.
+//! `bellwether add`: monitors a URL, an address or a heartbeat. The node guesses the check, as it does for the dashboard.
 
-use std::collections::BTreeMap;
+mod password;
+
+use std::{collections::BTreeMap, path::PathBuf};
 
 use clap::Args;
-use model::decode::Problem;
+use model::{Millis, decode::Problem, selector::Selector};
 use reqwest::StatusCode;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
 use crate::{
-    client::Client,
+    args::label,
+    client::{Client, Query, RESOURCES},
     error::{CliError, Verdict},
+    objects::{
+        self, ApplyArgs, RESOURCE,
+        settings::{Assignment, assign},
+    },
     output::{Output, note},
     rows::text,
+    short_names::titled,
     text::{printable, printable_lines},
+    time::zone_name,
 };
 
 /// `bellwether add`.
 #[derive(Debug, Clone, Args)]
 #[command(
-    after_help = "Examples:\n  bellwether add shop.example --name shop    an HTTPS request\n  bellwether add db.example:5432             a TCP connection\n  bellwether add 192.0.2.1 -l site=berlin    a ping\n  bellwether add shop.example --dry-run      test it, and print YAML for a file"
+    after_help = "Examples:\n  bellwether add shop.example --name shop    an HTTPS request\n  bellwether add db.example:5432             a TCP connection\n  bellwether add 192.0.2.1 -l site=berlin    a ping\n  bellwether add shop.example --dry-run      test it, and print YAML for a file\n  bellwether add shop.example --expect 'Add to cart'\n  bellwether add shop.example/admin --user monitor --password-stdin\n  bellwether add --name 'Nightly backup' --heartbeat '0 3 * * *'"
 )]
 pub struct AddArgs {
     /// URL, host name, IP address or HOST:PORT
-    #[arg(value_name = "URL")]
-    target: String,
+    #[arg(value_name = "URL", required_unless_present_any = ["heartbeat", "file"])]
+    target: Option<String>,
     /// Name of the resource [default: derived from the URL]
     #[arg(long)]
     name: Option<String>,
@@ -37,31 +46,102 @@ pub struct AddArgs {
     /// User to log in as [default: the one in the URL]
     #[arg(long, value_name = "NAME")]
     user: Option<String>,
-    /// Entry of the node's `secrets` that holds the user's password
+    /// Secret that holds the user's password
     #[arg(long, value_name = "NAME")]
     password_secret: Option<String>,
+    /// Read the password from standard input, or prompt for it, and store it as a secret for this server only
+    #[arg(long, conflicts_with_all = ["password_secret", "dry_run"])]
+    password_stdin: bool,
+    /// Text that the response must contain
+    #[arg(long, value_name = "TEXT")]
+    expect: Option<String>,
+    /// Expect a job to report this often, such as 1h, or on a cron schedule in local time; prints its ping URL
+    #[arg(long, value_name = "DURATION|CRON", requires = "name",
+        conflicts_with_all = ["target", "interval", "user", "password_secret", "password_stdin", "expect"])]
+    heartbeat: Option<String>,
+    /// Time that the job has to report once it is due
+    #[arg(long, value_name = "DURATION", conflicts_with_all = ["target", "file"])]
+    grace: Option<Millis>,
+    /// Set any other key, such as check.http.method=HEAD; can be repeated
+    #[arg(long, value_name = "PATH=VALUE")]
+    set: Vec<Assignment>,
+    /// Create the resources in this YAML or JSON file instead; - for standard input
+    #[arg(short, long, value_name = "FILE", conflicts_with_all = ["target", "name", "labels", "interval", "user",
+        "password_secret", "password_stdin", "expect", "heartbeat", "set", "dry_run"])]
+    file: Option<PathBuf>,
     /// Run the check once and print its YAML, without saving it; exits 1 unless it is HEALTHY
     #[arg(long)]
     dry_run: bool,
 }
 
-fn label(text: &str) -> Result<(String, String), String> {
-    let (key, value) = text.split_once('=').ok_or("expected KEY=VALUE, such as team=shop")?;
-    Ok((key.to_owned(), value.to_owned()))
+/// Creates a resource.
+pub async fn run(args: &AddArgs, client: &Client, output: &Output) -> Result<Verdict, CliError> {
+    if let Some(file) = &args.file {
+        return objects::apply(&RESOURCE, &ApplyArgs::create_only(None, file), client, output)
+            .await;
+    }
+    if let Some(period) = &args.heartbeat {
+        let declaration = complete(args, heartbeat(period, args.grace, client).await?, None)?;
+        return create(args, &declaration, client, output).await;
+    }
+    let guess = post(client, "guess", &json!({"target": args.target})).await?;
+    let Guess { declaration, password_removed } = serde_json::from_value(guess)
+        .map_err(|error| CliError::Failed(format!("cannot read the node's response: {error}")))?;
+    if args.password_stdin {
+        return password::create_with_secret(args, declaration, client, output).await;
+    }
+    if password_removed && args.password_secret.is_none() {
+        return Err(CliError::Failed(
+            "a password in a URL is not stored, so nothing was added; pass --password-stdin, or \
+             --password-secret NAME"
+                .to_owned(),
+        ));
+    }
+    let declaration = complete(args, declaration, args.password_secret.as_deref())?;
+    create(args, &declaration, client, output).await
 }
 
-/// Creates a resource for a URL or address.
-pub async fn run(args: &AddArgs, client: &Client, output: &Output) -> Result<Verdict, CliError> {
-    let guess = post(client, "guess", &json!({"target": args.target})).await?;
-    let declaration = complete(args, guess)?;
-    let valid = post(client, "validate", &declaration).await?;
+/// Returns a push check with the labels of the caller's team, as the node's guess for a URL has them.
+async fn heartbeat(
+    period: &str,
+    grace: Option<Millis>,
+    client: &Client,
+) -> Result<Guessed, CliError> {
+    let mut keys = Map::new();
+    if period.contains([' ', '@']) {
+        keys.insert("schedule".to_owned(), json!(period));
+        keys.insert("time_zone".to_owned(), json!(zone_name()));
+    } else {
+        keys.insert("ttl".to_owned(), json!(period));
+    }
+    keys.insert("grace".to_owned(), json!(grace));
+    keys.insert("on_missed".to_owned(), json!("critical"));
+    let caller = client.get(&["api", "v1", "me"], &[], &Query::new()).await?.body;
+    let scope: Selector = text(&caller, "selector").parse().unwrap_or_default();
+    let labels = scope.equalities().map(|(key, value)| (key.to_owned(), value.to_owned()));
+    Ok(Guessed {
+        r#type: "SERVICE".to_owned(),
+        name: String::new(),
+        labels: labels.collect(),
+        check: BTreeMap::from([("push".to_owned(), keys)]),
+    })
+}
+
+async fn create(
+    args: &AddArgs,
+    declaration: &Value,
+    client: &Client,
+    output: &Output,
+) -> Result<Verdict, CliError> {
+    let is_heartbeat = args.heartbeat.is_some();
+    let valid = post(client, "validate", declaration).await?;
     let id = text(&valid, "id");
     if args.dry_run {
         let yaml = printable_lines(text(&valid, "yaml"));
         output.show(&valid["declaration"], |_| vec![id.to_owned()], |_| yaml)?;
-        return test(client, &declaration).await;
+        return if is_heartbeat { Ok(Verdict::Good) } else { test(client, declaration).await };
     }
-    let saved = client.create_resource(id, &declaration).await.map_err(|error| match error {
+    let saved = client.create_resource(id, declaration).await.map_err(|error| match error {
         CliError::Api(error)
             if matches!(error.status, StatusCode::PRECONDITION_FAILED | StatusCode::CONFLICT) =>
         {
@@ -69,14 +149,37 @@ pub async fn run(args: &AddArgs, client: &Client, output: &Output) -> Result<Ver
         }
         other => other,
     })?;
-    let line = printable(&format!("added {id}: {}", summary(&saved.body["check"])));
+    if is_heartbeat {
+        return show_heartbeat(saved.body, client, output).await;
+    }
+    let line =
+        printable(&format!("added {}: {}", titled(&saved.body), summary(&saved.body["check"])));
     output.show(&saved.body, |_| vec![id.to_owned()], |_| line + "\n")?;
     for problem in crate::rows::items(&saved.body["problems"]) {
         note(&printable(&format!("warning: {}", text(problem, "detail"))));
     }
-    if let Err(error) = test(client, &declaration).await {
+    if let Err(error) = test(client, declaration).await {
         note(&format!("the check is saved, but could not be tested: {error}"));
     }
+    Ok(Verdict::Good)
+}
+
+async fn show_heartbeat(
+    mut saved: Value,
+    client: &Client,
+    output: &Output,
+) -> Result<Verdict, CliError> {
+    let id = text(&saved, "resource_id").to_owned();
+    let ping = client.get(&RESOURCES, &[&id, "ping"], &Query::new()).await;
+    let ping = ping.inspect_err(|_| {
+        note(&format!("the heartbeat is saved; `bellwether describe {id}` shows its ping URL"));
+    })?;
+    let url = printable(text(&ping.body, "ping_url"));
+    let lines = format!("added {}; after each run, call:\n  curl -fsS {url}\n", titled(&saved));
+    if let Some(keys) = saved.as_object_mut() {
+        keys.insert("ping_url".to_owned(), json!(url));
+    }
+    output.show(&saved, |_| vec![id], |_| lines)?;
     Ok(Verdict::Good)
 }
 
@@ -96,7 +199,10 @@ fn explain(Problem { pointer, detail }: &Problem) -> String {
         ["target"] => format!("the address {detail}"),
         [.., "password_secret"] => format!("--password-secret: {detail}"),
         [.., "user" | "username"] => format!("--user: {detail}"),
-        ["check", kind, ..] => format!("the URL is not a valid {kind} check: {detail}"),
+        ["check", "push", "ttl" | "schedule"] => format!("--heartbeat: {detail}"),
+        ["check", kind] | ["check", kind, "url" | "address" | "host" | "name"] => {
+            format!("the URL is not a valid {kind} check: {detail}")
+        }
         ["labels", ..] => format!("--label: {detail}"),
         [flag @ ("name" | "interval")] => format!("--{flag}: {detail}"),
         _ => format!("{pointer}: {detail}"),
@@ -104,40 +210,47 @@ fn explain(Problem { pointer, detail }: &Problem) -> String {
 }
 
 /// Applies the flags to the node's guess.
-fn complete(args: &AddArgs, guess: Value) -> Result<Value, CliError> {
-    let Guess { mut declaration, password_removed } = serde_json::from_value(guess)
-        .map_err(|error| CliError::Failed(format!("cannot read the node's response: {error}")))?;
-    if password_removed && args.password_secret.is_none() {
-        return Err(CliError::Failed(
-            "a password in a URL is not stored, so nothing was added; store it with `bellwether secret set \
-             NAME --origin ORIGIN`, and pass --password-secret NAME"
-                .to_owned(),
-        ));
+fn complete(args: &AddArgs, guessed: Guessed, secret: Option<&str>) -> Result<Value, CliError> {
+    let Guessed { r#type, name, mut labels, mut check } = guessed;
+    for (kind, keys) in &mut check {
+        set_credentials(args, secret, kind, keys)?;
+        if let Some(expected) = &args.expect {
+            let key = match kind.as_str() {
+                "http" => "body_contains",
+                "tcp" | "websocket" | "dns" => "expect",
+                _ => {
+                    return Err(CliError::Usage(format!(
+                        "--expect does not apply to {kind} checks"
+                    )));
+                }
+            };
+            keys.insert(
+                key.to_owned(),
+                if kind == "dns" { json!([expected]) } else { json!(expected) },
+            );
+        }
     }
-    for (kind, check) in &mut declaration.check {
-        set_credentials(args, kind, check)?;
-    }
-    let Guessed { r#type, name, mut labels, check } = declaration;
     labels.extend(args.labels.iter().cloned());
     let name = args.name.as_deref().map_or(name.as_str(), str::trim);
-    Ok(
-        json!({"type": r#type, "name": name, "labels": labels, "check": check, "interval": args.interval}),
-    )
+    let mut declaration = json!({"type": r#type, "name": name, "labels": labels, "check": check, "interval": args.interval});
+    assign(&mut declaration, &args.set)?;
+    Ok(declaration)
 }
 
 fn set_credentials(
     args: &AddArgs,
+    secret: Option<&str>,
     kind: &str,
     check: &mut Map<String, Value>,
 ) -> Result<(), CliError> {
     let is_web = matches!(kind, "http" | "websocket" | "grpc");
     // The guess discards a lone word before `@`, because it is often a token.
     let has_user = args.user.is_some() || check.contains_key("basic_auth");
-    if is_web && args.password_secret.is_some() && !has_user {
-        return Err(CliError::Failed("--password-secret needs --user NAME".to_owned()));
+    if is_web && secret.is_some() && !has_user {
+        return Err(CliError::Failed("a password needs --user NAME".to_owned()));
     }
     let user_key = if is_web { "username" } else { "user" };
-    for (key, value) in [(user_key, &args.user), ("password_secret", &args.password_secret)] {
+    for (key, value) in [(user_key, args.user.as_deref()), ("password_secret", secret)] {
         let Some(value) = value else { continue };
         if is_web {
             check.entry("basic_auth").or_insert(Value::Null)[key] = json!(value);

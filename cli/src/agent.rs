@@ -9,7 +9,7 @@ use crate::{
     client::{Client, Query},
     error::{CliError, Verdict},
     output::{Output, note},
-    rows::{decode, names, or_dash},
+    rows::{decode, find, names, or_dash},
     table::TableView,
     text::{age, now, printable},
 };
@@ -19,15 +19,21 @@ const AGENTS: [&str; 3] = ["api", "v1", "agents"];
 /// `bellwether agent`.
 #[derive(Debug, Subcommand)]
 pub enum AgentCommand {
-    /// Create, list and revoke the tokens with which agents enrol
-    #[command(subcommand)]
+    /// Create, list and delete the tokens with which agents enrol
+    #[command(subcommand, alias = "tokens")]
     Token(token::AgentTokenCommand),
     /// List the enrolled agents and their connections
     #[command(after_help = "Example:\n  bellwether agent list")]
     List,
+    /// Show one agent
+    #[command(after_help = "Example:\n  bellwether agent get web1")]
+    Get {
+        /// Name of the agent
+        name: String,
+    },
     /// Revoke an agent, and remove its resources agent:NAME and host:NAME
-    #[command(after_help = "Example:\n  bellwether agent revoke web1")]
-    Revoke {
+    #[command(alias = "revoke", after_help = "Example:\n  bellwether agent delete web1")]
+    Delete {
         /// Name of the agent
         #[arg(value_name = "NAME")]
         name: String,
@@ -47,7 +53,12 @@ pub async fn run(
             let agents: Vec<AgentView> = decode(&json)?;
             output.show_table(&json, names(&agents, |agent| &agent.name), &table(&agents))?;
         }
-        AgentCommand::Revoke { name } => {
+        AgentCommand::Get { name } => {
+            let all = client.get(&AGENTS, &[], &Query::new()).await?.body;
+            let json = find(&all, "name", name, "agent")?;
+            output.show_table(json, vec![name.clone()], &table(&[decode(json)?]))?;
+        }
+        AgentCommand::Delete { name } => {
             client.post(&AGENTS, &[name, "revoke"], &Query::new()).await?;
             note(&format!("{} is revoked", printable(name)));
         }

@@ -2,22 +2,22 @@
 
 mod incidents;
 pub(crate) mod notify;
-mod on_call;
+pub(crate) mod on_call;
 mod silence;
-mod status_page;
-mod uptime;
+pub(crate) mod status_page;
+pub mod uptime;
 
-use std::slice;
-
+use alerts::Matchers;
 use api_types::{alerting::WhyView, alertmanager::AlertView};
 use clap::{Args, Subcommand};
 pub(crate) use incidents::IncidentsCommand;
-use model::ResourceId;
 use serde_json::Value;
 
 use crate::{
+    args::matchers,
     client::Client,
     error::{CliError, Verdict},
+    objects::kind::SILENCE,
     output::{Output, note},
     rows::{decode, items, names, or_dash, text},
     short_names,
@@ -28,17 +28,22 @@ use crate::{
 /// The alerting commands, which are flattened into the top level.
 #[derive(Debug, Clone, Subcommand)]
 pub enum AlertingCommand {
-    /// List firing alerts and their receivers
-    Alerts(AlertsArgs),
-    /// Add, list, test and delete the receivers of notifications
-    #[command(subcommand)]
-    Notify(notify::NotifyCommand),
-    /// List, show and handle incidents (alerts grouped by root cause)
+    /// List firing alerts, and explain why one sent no notification
+    #[command(alias = "alerts")]
+    Alert {
+        /// The arguments of `list`, which is the default.
+        #[command(flatten)]
+        list: AlertsArgs,
+        /// The verb.
+        #[command(subcommand)]
+        command: Option<AlertCommand>,
+    },
+    /// List, acknowledge and handle incidents (alerts grouped by root cause)
     #[command(
-        visible_alias = "incident",
-        after_help = "Examples:\n  bellwether incidents                   list the latest incidents\n  bellwether incidents show 12           show the timeline, impact and runbook\n  bellwether incidents ack 12 --for 2h   stop repeats and escalation"
+        alias = "incidents",
+        after_help = "Examples:\n  bellwether incident list --open         list unresolved incidents\n  bellwether incident get 12              show the timeline, impact and runbook\n  bellwether incident ack shop --for 2h   stop repeats and escalation"
     )]
-    Incidents {
+    Incident {
         /// Only unresolved incidents
         #[arg(long)]
         open: bool,
@@ -50,42 +55,66 @@ pub enum AlertingCommand {
         command: Option<IncidentsCommand>,
     },
     /// Mute notifications for a period, without changing health or uptime
-    #[command(subcommand, alias = "silences")]
+    #[command(subcommand, alias = "silences", mut_subcommands(|verb| SILENCE.with_examples(verb)))]
     Silence(silence::SilenceCommand),
-    /// Explain why an alert sent no notification: silences, inhibition, grouping and routing
-    #[command(
-        after_help = "Examples:\n  bellwether why-not database:orders\n  bellwether why-not HighErrorRate"
-    )]
-    WhyNot {
-        /// A resource ID, an alert name or fingerprint, or an incident number
-        #[arg(value_name = "ID")]
-        id: String,
-    },
-    /// Show who is on call, list shifts, and override them
-    #[command(
-        after_help = "Examples:\n  bellwether on-call                              show who is on call now\n  bellwether on-call override duty bob --for 8h   put bob on call"
-    )]
+    /// Former name of `receiver`
+    #[command(subcommand)]
+    Notify(notify::NotifyCommand),
+    /// Former name of `alert explain`
+    WhyNot(ExplainArgs),
+    /// Former name of `schedule on-call` and related verbs
     OnCall {
         /// What to do with one schedule; without it, the current shifts are listed.
         #[command(subcommand)]
         command: Option<on_call::OnCallCommand>,
     },
-    /// Show the uptime of resources, and how much of the period was monitored
-    Uptime(uptime::UptimeArgs),
-    /// Manage public status pages, and publish incidents on them
-    #[command(subcommand)]
-    StatusPage(status_page::StatusPageCommand),
 }
 
-/// `bellwether alerts`.
+/// `bellwether alert`.
+#[derive(Debug, Clone, Subcommand)]
+pub enum AlertCommand {
+    /// List firing alerts and their receivers
+    #[command(
+        after_help = "Examples:\n  bellwether alert list\n  bellwether alert list -l severity=critical -l 'team=~shop|web'"
+    )]
+    List(AlertsArgs),
+    /// Explain why an alert sent no notification: silences, inhibition, grouping and routing
+    Explain(ExplainArgs),
+}
+
+/// `bellwether alert list`.
+#[derive(Debug, Clone, Args)]
+pub struct AlertsArgs {
+    /// Only alerts with these labels, such as team=shop; can be repeated
+    #[arg(short = 'l', long, value_name = "SELECTOR", value_parser = matchers)]
+    selector: Vec<Matchers>,
+    /// The former spelling of --selector
+    #[arg(hide = true)]
+    matchers: Vec<String>,
+}
+
+impl AlertsArgs {
+    fn filters(&self) -> Vec<String> {
+        [matcher_texts(&self.selector), self.matchers.clone()].concat()
+    }
+}
+
+/// `bellwether alert explain`.
 #[derive(Debug, Clone, Args)]
 #[command(
-    after_help = "Examples:\n  bellwether alerts\n  bellwether alerts severity=critical 'team=~shop|web'"
+    after_help = "Examples:\n  bellwether alert explain database:orders\n  bellwether alert explain HighErrorRate"
 )]
-pub struct AlertsArgs {
-    /// Only alerts whose labels match, such as team=shop
-    #[arg(value_name = "MATCHER")]
-    matchers: Vec<String>,
+pub struct ExplainArgs {
+    /// The ID or name of a resource, an alert name or fingerprint, or an incident number
+    #[arg(value_name = "ID")]
+    id: String,
+}
+
+/// Formats each matcher as the API takes it: `team="shop"`.
+fn matcher_texts(selectors: &[Matchers]) -> Vec<String> {
+    let all = selectors.iter().flat_map(|selector| &selector.0);
+    let braced = all.map(|matcher| Matchers(vec![matcher.clone()]).to_string());
+    braced.map(|text| text.trim_matches(['{', '}']).to_owned()).collect()
 }
 
 /// Runs an alerting command.
@@ -95,13 +124,21 @@ pub async fn run(
     output: &Output,
 ) -> Result<Verdict, CliError> {
     match command {
-        AlertingCommand::Alerts(args) => alerts(args, client, output).await,
-        AlertingCommand::Incidents { open, limit, command } => match command {
-            None => incidents::list(*open, *limit, client, output).await,
+        AlertingCommand::Alert { list, command } => match command {
+            None => alerts(&list.filters(), client, output).await,
+            Some(AlertCommand::List(args)) => {
+                alerts(&[list.filters(), args.filters()].concat(), client, output).await
+            }
+            Some(AlertCommand::Explain(args)) => why_not(&args.id, client, output).await,
+        },
+        AlertingCommand::Incident { open, limit, command } => match command {
+            None => {
+                incidents::list(*open, *limit, &incidents::Filter::default(), client, output).await
+            }
             // The flags may stand before or after `list`.
-            Some(IncidentsCommand::List { open: also_open, limit: own_limit }) => {
+            Some(IncidentsCommand::List { open: also_open, limit: own_limit, filter }) => {
                 let limit = own_limit.unwrap_or(*limit);
-                incidents::list(*open || *also_open, limit, client, output).await
+                incidents::list(*open || *also_open, limit, filter, client, output).await
             }
             Some(IncidentsCommand::Stats(args)) => {
                 incidents::statistics::run(args, client, output).await
@@ -110,10 +147,8 @@ pub async fn run(
         },
         AlertingCommand::Silence(command) => silence::run(command, client, output).await,
         AlertingCommand::Notify(command) => notify::run(command, client, output).await,
-        AlertingCommand::WhyNot { id } => why_not(id, client, output).await,
+        AlertingCommand::WhyNot(args) => why_not(&args.id, client, output).await,
         AlertingCommand::OnCall { command } => on_call::run(command.as_ref(), client, output).await,
-        AlertingCommand::Uptime(args) => uptime::run(args, client, output).await,
-        AlertingCommand::StatusPage(command) => status_page::run(command, client, output).await,
     }
 }
 
@@ -147,15 +182,15 @@ pub fn print_list(
     Ok(Verdict::Good)
 }
 
-async fn alerts(args: &AlertsArgs, client: &Client, output: &Output) -> Result<Verdict, CliError> {
-    for matcher in &args.matchers {
-        matcher.parse::<alerts::Matchers>().map_err(CliError::Failed)?;
+async fn alerts(filters: &[String], client: &Client, output: &Output) -> Result<Verdict, CliError> {
+    for matcher in filters {
+        matcher.parse::<Matchers>().map_err(CliError::Failed)?;
     }
     let all = client
         .get(
             &["api", "v2", "alerts"],
             &[],
-            &args.matchers.iter().map(|one| ("filter", one.clone())).collect(),
+            &filters.iter().map(|one| ("filter", one.clone())).collect(),
         )
         .await?
         .body;
@@ -196,13 +231,16 @@ async fn fetch_explanation(id: &str, client: &Client) -> Result<Value, CliError>
     let json = client.get(&PATH, &[id], &Vec::new()).await?.body;
     let WhyView { remarks: notes, alerts, incidents } = decode(&json)?;
     let is_empty = notes.is_empty() && alerts.is_empty() && incidents.is_empty();
-    if is_empty && let Ok(mut resource) = ResourceId::new(id) {
-        short_names::resolve(slice::from_mut(&mut resource), client).await?;
-        if resource.as_str() != id {
-            return Ok(client.get(&PATH, &[resource.as_str()], &Vec::new()).await?.body);
-        }
+    if !is_empty {
+        return Ok(json);
     }
-    Ok(json)
+    match short_names::id_of(id, client).await {
+        Ok(resource) if resource.as_str() != id => {
+            Ok(client.get(&PATH, &[resource.as_str()], &Vec::new()).await?.body)
+        }
+        Ok(_) | Err(CliError::Usage(_)) => Ok(json),
+        Err(error) => Err(error),
+    }
 }
 
 async fn why_not(id: &str, client: &Client, output: &Output) -> Result<Verdict, CliError> {
@@ -220,7 +258,7 @@ async fn why_not(id: &str, client: &Client, output: &Output) -> Result<Verdict, 
     }
     if parts.is_empty() {
         return Err(CliError::Failed(format!(
-            "no resource, rule, alert or incident matches {id:?}; see `bellwether alerts`"
+            "no resource, rule, alert or incident matches {id:?}; see `bellwether alert list`"
         )));
     }
     output.show(

@@ -10,6 +10,7 @@ use crate::{
     rows::{decode, decode_each, items, names},
     table::TableView,
     text::{age, now, printable},
+    time::local,
 };
 
 /// `bellwether approval`.
@@ -95,8 +96,8 @@ fn table(approvals: &[ApprovalView]) -> TableView {
 fn describe(approval: &ApprovalView) -> String {
     let mut lines = vec![
         format!("Change     {}", approval.summary),
-        format!("Requested  by {} at {}", approval.requested_by, approval.requested_at),
-        format!("Expires    {}", approval.expires_at),
+        format!("Requested  by {} at {}", approval.requested_by, local(approval.requested_at)),
+        format!("Expires    {}", local(approval.expires_at)),
         format!("State      {}", state(approval)),
     ];
     lines.extend(approval.details.iter().map(|line| format!("  {line}")));

@@ -1,12 +1,15 @@
 //! The global flags, and the arguments of the commands that read resources and events or manage maintenance.
 
+use alerts::Matchers;
 use clap::{Args, Subcommand, ValueEnum};
 use model::{HealthStatus, Millis, ResourceId, WallTime, selector::Selector};
 use reqwest::Url;
+use series::{RESOURCE_LABELS, Scope};
 
 use crate::{
     client::{Credentials, SOCKET},
     events::Kind,
+    objects::{NameArgs, edit::EditPeriodArgs},
 };
 
 /// The help heading of the global flags.
@@ -55,7 +58,7 @@ pub enum Format {
     after_help = "Examples:\n  bellwether get                                all resources\n  bellwether get endpoint -l team=shop          filter by type and label\n  bellwether get pods -n web                    kubectl names work: nodes, deploy, svc, pvc …\n  bellwether get host:n1 -o json                one resource as JSON\n  bellwether get --status critical -w           critical resources, then watch for changes\n  bellwether get -l team=shop --exit-status     exit 1 unless all of them are HEALTHY"
 )]
 pub struct GetArgs {
-    /// A resource type such as ENDPOINT or pods, or a resource ID [default: all resources]
+    /// A resource type such as ENDPOINT or pods, or the ID or name of a resource [default: all resources]
     #[arg(value_name = "TYPE|ID")]
     pub what: Option<String>,
     /// Only resources with these labels, such as `team=shop,tier in (web,api),!test`
@@ -79,7 +82,7 @@ pub struct GetArgs {
     pub(crate) exit_status: bool,
 }
 
-/// `bellwether events list`.
+/// `bellwether event list`.
 #[derive(Debug, Clone, Args)]
 pub struct ListArgs {
     /// Resource ID [default: all resources]
@@ -109,7 +112,7 @@ pub struct ListArgs {
     pub(crate) limit: u32,
 }
 
-/// `bellwether events tail`. The command must also have the group `broker`, with the flags that name a broker.
+/// `bellwether event tail`. The command must also have the group `broker`, with the flags that name a broker.
 #[derive(Debug, Clone, Args)]
 #[group(skip)]
 pub struct TailArgs {
@@ -131,10 +134,10 @@ pub struct TailArgs {
     pub(crate) oldest: bool,
 }
 
-/// `bellwether coverage`.
+/// `bellwether report coverage`.
 #[derive(Debug, Clone, Args)]
 #[command(
-    after_help = "Examples:\n  bellwether coverage --since 1h\n  bellwether coverage --since 7d endpoint:shop\n  bellwether coverage --missed            list resources with missed checks, and the reasons\n\nExits 1 if the counts do not add up to the scheduled checks."
+    after_help = "Examples:\n  bellwether report coverage --since 1h\n  bellwether report coverage --since 7d endpoint:shop\n  bellwether report coverage --missed            list resources with missed checks, and the reasons\n\nExits 1 if the counts do not add up to the scheduled checks."
 )]
 pub struct CoverageArgs {
     /// Resource ID [default: all resources]
@@ -157,11 +160,18 @@ pub enum MaintenanceCommand {
     /// Schedule a maintenance window. Once this command has returned and the window has started, its resources are in
     /// MAINTENANCE
     #[command(after_help = "Examples:\n  \
-        bellwether maintenance add endpoint:shop --for 1h\n  \
-        bellwether maintenance add upgrade -l team=shop --for 2h --reason \"database upgrade\"\n  \
-        bellwether maintenance add move host:n1 host:n2 --starts \"2027-01-31 22:00\" --for 4h\n  \
-        bellwether maintenance add patches -l os=linux --schedule \"0 2 * * sun\" --time-zone Europe/Berlin --for 2h")]
+        bellwether maintenance create shop wiki --for 1h\n  \
+        bellwether maintenance create upgrade -l team=shop --for 2h --reason \"database upgrade\"\n  \
+        bellwether maintenance create move host:n1 host:n2 --starts \"2027-01-31 22:00\" --for 4h\n  \
+        bellwether maintenance create patches -l os=linux --schedule \"0 2 * * sun\" --time-zone Europe/Berlin --for 2h")]
+    Create(AddArgs),
+    /// Former name of `maintenance create`
+    #[command(hide = true)]
     Add(AddArgs),
+    /// Print one window as YAML
+    Get(NameArgs),
+    /// Extend or change a window with flags, or in your editor
+    Edit(EditPeriodArgs),
     /// List maintenance windows
     #[command(after_help = "Example:\n  bellwether maintenance list")]
     List,
@@ -172,21 +182,21 @@ pub enum MaintenanceCommand {
         name: String,
     },
     /// End a maintenance window now, with all its later occurrences
-    #[command(after_help = "Example:\n  bellwether maintenance end upgrade")]
-    End {
+    #[command(alias = "end", after_help = "Example:\n  bellwether maintenance delete upgrade")]
+    Delete {
         /// Name of the window
         name: String,
     },
 }
 
-/// `bellwether maintenance add`.
+/// `bellwether maintenance create`.
 #[derive(Debug, Clone, Args)]
 #[command(group(clap::ArgGroup::new("end").required(true)))]
 pub struct AddArgs {
     /// Name of the window, or its first resource, in which case the name is generated
     #[arg(value_name = "NAME|ID")]
     pub(crate) name: String,
-    /// Resource IDs or unique short names
+    /// IDs or names of resources
     #[arg(value_name = "ID")]
     pub resources: Vec<ResourceId>,
     /// Select resources by label, including those that are declared later
@@ -236,6 +246,23 @@ fn server(text: &str) -> Result<Url, String> {
 /// Validates a selector locally, so that a mistake is a usage error. The text is sent unchanged.
 pub(crate) fn selector(text: &str) -> Result<String, String> {
     text.parse::<Selector>().map(|_| text.to_owned()).map_err(|e| e.to_string())
+}
+
+/// Converts a selector to matchers of alerts. Matchers such as `team=~shop|web` are accepted too.
+pub(crate) fn matchers(text: &str) -> Result<Matchers, String> {
+    // A scope would rename the labels that an alert has from its resource's fields, such as `namespace`.
+    let is_plain = |selector: &Selector| {
+        !text.contains('~') && !selector.keys().any(|key| RESOURCE_LABELS.contains(&key))
+    };
+    match text.parse().ok().filter(is_plain) {
+        Some(selector) => Ok(Matchers(Scope::new(&selector).matchers().to_vec())),
+        None => text.parse(),
+    }
+}
+
+pub(crate) fn label(text: &str) -> Result<(String, String), &'static str> {
+    let (key, value) = text.split_once('=').ok_or("expected KEY=VALUE, such as team=shop")?;
+    Ok((key.to_owned(), value.to_owned()))
 }
 
 fn status(text: &str) -> Result<HealthStatus, String> {

@@ -20,6 +20,7 @@ use crate::{
     rows::{format_scalar, items, text},
     table::TableView,
     text::{grouped, printable},
+    time::local,
 };
 use chain::ChainVerifier;
 
@@ -207,7 +208,7 @@ fn table(entries: &Value) -> TableView {
         let name = text(record, "name");
         let caller = if name.is_empty() { text(record, "who") } else { name };
         table.row([
-            text(entry, "at"),
+            &local(text(entry, "at")),
             caller,
             text(record, "role"),
             text(record, "from"),

@@ -1,4 +1,4 @@
-//! `bellwether causes`: recorded changes, likely causes and similar incidents.
+//! `bellwether report causes`: recorded changes, likely causes and similar incidents.
 
 use std::cmp::Reverse;
 
@@ -13,20 +13,22 @@ use crate::{
     output::Output,
     rows::{decode, names, or_dash},
     short_names,
+    short_names::display,
     table::TableView,
     text::{age, age_of, counted, now, printable},
     time,
+    time::local,
 };
 
 const CAUSES: [&str; 4] = ["api", "v1", "analysis", "causes"];
 /// Kinds of change that are left out of a long list, the last one first.
 const FREQUENT_KINDS: [&str; 3] = ["restart", "health", "declaration"];
 
-/// `bellwether causes`.
+/// `bellwether report causes`.
 #[derive(Debug, Args)]
 #[command(
     group(ArgGroup::new("period").required(true)),
-    after_help = "Examples:\n  bellwether causes 12                          an incident, as listed by `bellwether incidents`\n  bellwether causes --since 1h                  everything in the last hour\n  bellwether causes --since 1h --resource shop  one resource and its dependencies\n  bellwether causes --from \"2027-01-31 22:00\" --to \"2027-01-31 22:30\""
+    after_help = "Examples:\n  bellwether report causes 12                          an incident, as listed by `bellwether incident list`\n  bellwether report causes --since 1h                  everything in the last hour\n  bellwether report causes --since 1h --resource shop  one resource and its dependencies\n  bellwether report causes --from \"2027-01-31 22:00\" --to \"2027-01-31 22:30\""
 )]
 pub struct CausesArgs {
     /// Incident number
@@ -77,16 +79,19 @@ fn query(args: &CausesArgs, now: WallTime) -> Query {
 
 fn render(causes: &CausesView, limit: usize, output: &Output) -> String {
     let incident = causes.incident.map(|id| format!("Incident {id}"));
-    let resources = Some(causes.resources.join(", ")).filter(|ids| !ids.is_empty());
-    let period = format!("{} to {}", seconds(&causes.from), seconds(&causes.to));
+    let resources: Vec<&str> =
+        causes.resources.iter().map(|id| display(&causes.names, id)).collect();
+    let resources = Some(resources.join(", ")).filter(|ids| !ids.is_empty());
+    let period = format!("{} to {}", local(&causes.from), local(&causes.to));
     let heading: Vec<String> = [incident, resources, Some(period)].into_iter().flatten().collect();
     let [related, others] = [true, false].map(|related| select(causes, related, limit));
     let parts = [
         printable(&heading.join(", ")) + "\n",
-        changes("Related changes", &related, output),
+        changes("Related changes", &related, causes, output),
         changes(
             if causes.resources.is_empty() { "Changes" } else { "Other changes" },
             &others,
+            causes,
             output,
         ),
         omitted(causes, related.len() + others.len()),
@@ -107,11 +112,17 @@ fn select(causes: &CausesView, related: bool, limit: usize) -> Vec<&RecordedChan
     all
 }
 
-fn changes(title: &str, changes: &[&RecordedChangeView], output: &Output) -> String {
+fn changes(
+    title: &str,
+    changes: &[&RecordedChangeView],
+    causes: &CausesView,
+    output: &Output,
+) -> String {
     let mut table = TableView::new(&["TIME", "AGE", "KIND", "RESOURCE", "CHANGE"]);
     for one in changes {
-        let (age, id) = (age_of(&one.at, now()), or_dash(one.resource_id.as_ref()));
-        table.row([&seconds(&one.at), &age, &one.kind, &id, &one.summary]);
+        let age = age_of(&one.at, now());
+        let name = or_dash(one.resource_id.as_ref().map(|id| display(&causes.names, id)));
+        table.row([&local(&one.at), &age, &one.kind, &name, &one.summary]);
     }
     if changes.is_empty() { String::new() } else { format!("{title}\n{}", output.table(&table)) }
 }
@@ -129,7 +140,8 @@ fn omitted(causes: &CausesView, shown: usize) -> String {
 fn suspects(causes: &CausesView) -> String {
     let lines = causes.suspects.iter().zip(1..).map(|(one, rank): (_, usize)| {
         let [id, since, summary] =
-            [&one.resource_id, &seconds(&one.since), &one.summary].map(|text| printable(text));
+            [display(&causes.names, &one.resource_id), &local(&one.since), &one.summary]
+                .map(printable);
         let ago = printable(&age_of(&one.since, now()));
         format!("{rank}. {id}, since {since} ({ago} ago)\n   {summary}\n")
     });
@@ -147,22 +159,11 @@ fn similar(causes: &CausesView, output: &Output) -> String {
             age(WallTime(0), WallTime(0).plus(Millis(seconds.saturating_mul(1_000))))
         };
         let lasted = one.duration_seconds.map_or("still open".to_owned(), lasted);
-        table.row([
-            &one.id.to_string(),
-            &seconds(&one.started_at),
-            &lasted,
-            &one.reason,
-            &one.title,
-        ]);
+        table.row([&one.id.to_string(), &local(&one.started_at), &lasted, &one.reason, &one.title]);
     }
     if causes.similar.is_empty() {
         String::new()
     } else {
         format!("Similar incidents\n{}", output.table(&table))
     }
-}
-
-/// Drops the milliseconds of an RFC 3339 time.
-fn seconds(time: &str) -> String {
-    time.split_once('.').map_or_else(|| time.to_owned(), |(whole, _)| format!("{whole}Z"))
 }

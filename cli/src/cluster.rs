@@ -69,9 +69,10 @@ pub enum ClusterCommand {
     },
     /// Remove a node from the cluster permanently; its ID is never reused
     #[command(
-        after_help = "Example:\n  bellwether cluster remove n3\n\nDrain the node first if it is still running. The command fails if a Raft group would lose its\nquorum. The cluster no longer accepts the node's certificate. To bring back a node that has\nlost its disk, use `cluster replace` instead."
+        alias = "remove",
+        after_help = "Example:\n  bellwether cluster delete n3\n\nDrain the node first if it is still running. The command fails if a Raft group would lose its\nquorum. The cluster no longer accepts the node's certificate. To bring back a node that has\nlost its disk, use `cluster replace` instead."
     )]
-    Remove {
+    Delete {
         /// Node name or ID
         #[arg(value_name = "NODE")]
         node: String,
@@ -122,7 +123,7 @@ pub async fn run(
             ));
             Ok(Verdict::Good)
         }
-        ClusterCommand::Remove { node } => {
+        ClusterCommand::Delete { node } => {
             client.write(&NODES, node, None).await?;
             note(&format!(
                 "{node} is removed; its replicas are moving to other nodes, see `bellwether cluster status`; to \

@@ -32,7 +32,7 @@ pub(crate) async fn event_files(client: &Client) -> Result<Vec<PathBuf>, CliErro
     let config: ConfigView = decode(&client.get(&PATH, &[], &Query::new()).await?.body)?;
     if has_no_stored_config(&config) || config.nodes.len() > 1 {
         return Err(CliError::Failed(
-            "each node of a multi-node cluster writes its own file; specify the files: bellwether events verify \
+            "each node of a multi-node cluster writes its own file; specify the files: bellwether event verify \
              n1/events*.jsonl n2/events*.jsonl"
                 .to_owned(),
         ));

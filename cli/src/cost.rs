@@ -1,10 +1,13 @@
-//! `bellwether cost`: cloud cost and waste.
+//! `bellwether report cost`: cloud cost and waste.
 
 use std::collections::BTreeMap;
 
 use api_types::cost::{AmountView, BillView, CostView, WasteListView};
 use clap::Args;
-use model::cost::{Day, format_money};
+use model::{
+    Millis,
+    cost::{Day, format_money},
+};
 
 use crate::{
     args::Format,
@@ -13,6 +16,7 @@ use crate::{
     output::{Output, note},
     rows::{dash, decode, names},
     table::TableView,
+    text::now,
 };
 
 const COST: [&str; 3] = ["api", "v1", "cost"];
@@ -20,10 +24,10 @@ const NO_BILL: &str = "no source reads billing data; set `cost` on a cloud sourc
 /// The width of the longest bar, in characters.
 const MAX_BAR_WIDTH: f64 = 24.0;
 
-/// `bellwether cost`.
+/// `bellwether report cost`.
 #[derive(Debug, Clone, Args)]
 #[command(
-    after_help = "Examples:\n  bellwether cost                                   this month, by owner\n  bellwether cost --by day --owner shop             the daily cost of one owner\n  bellwether cost --by resource --untagged          resources without an owner\n  bellwether cost --by service --month 2026-11      an earlier month\n  bellwether cost --waste                           idle, unattached and oversized resources\n  bellwether get budgets                            the status of budgets\n\nAmounts are effective cost: prepayments and discounts are amortised over the usage that they cover."
+    after_help = "Examples:\n  bellwether report cost                                this month, by owner\n  bellwether report cost --by day --owner shop          the daily cost of one owner\n  bellwether report cost --by resource --untagged       resources without an owner\n  bellwether report cost --by service --month 2026-11   an earlier month\n  bellwether report cost --waste                        idle, unattached and oversized resources\n  bellwether get budgets                                the status of budgets\n\nAmounts are effective cost: prepayments and discounts are amortised over the usage that they cover."
 )]
 pub struct CostArgs {
     /// Group the cost by this dimension
@@ -32,6 +36,9 @@ pub struct CostArgs {
     /// Month to show, such as 2026-11 [default: this month]
     #[arg(long, value_parser = month, conflicts_with_all = ["from", "to"])]
     month: Option<Day>,
+    /// Show the days within this duration, such as 7d
+    #[arg(long, value_name = "DURATION", conflicts_with_all = ["month", "from", "to", "waste"])]
+    since: Option<Millis>,
     /// First day, such as 2026-12-01
     #[arg(long, value_name = "DAY")]
     from: Option<Day>,
@@ -61,9 +68,14 @@ fn month(written: &str) -> Result<Day, &'static str> {
 
 impl CostArgs {
     fn query(&self) -> Query {
+        let recent = self.since.map(|span| Day::of(now().minus(span)));
+        let today = self.since.map(|_| Day::of(now()));
         query_of([
-            ("from", self.month.or(self.from).map(|day| day.to_string())),
-            ("to", self.month.map(Day::last_of_month).or(self.to).map(|day| day.to_string())),
+            ("from", self.month.or(self.from).or(recent).map(|day| day.to_string())),
+            (
+                "to",
+                self.month.map(Day::last_of_month).or(self.to).or(today).map(|day| day.to_string()),
+            ),
             ("by", (!self.waste).then(|| self.by.clone())),
             ("owner", self.owner.clone().or_else(|| self.untagged.then(String::new))),
             ("resource", self.resource.clone()),

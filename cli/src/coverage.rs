@@ -1,4 +1,4 @@
-//! `bellwether coverage`.
+//! `bellwether report coverage`.
 
 mod missed;
 

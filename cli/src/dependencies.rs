@@ -1,4 +1,4 @@
-//! `bellwether dependencies`: lists the discovered dependencies, and accepts a suggestion.
+//! `bellwether dependency`: lists the discovered dependencies, and accepts a suggestion.
 
 use api_types::dependencies::{DependenciesView, DependencyEndView, DependencyView};
 use clap::{Args, Subcommand};
@@ -20,16 +20,16 @@ const DEPENDENCIES: [&str; 3] = ["api", "v1", "dependencies"];
 /// The most that a node returns.
 const MAX_DEPENDENCIES: u16 = 5_000;
 
-/// `bellwether dependencies`.
+/// `bellwether dependency`.
 #[derive(Debug, Clone, Args)]
 #[command(
-    after_help = "Examples:\n  bellwether dependencies                               connections of the last 15 minutes\n  bellwether dependencies --resource shop --since 6h    connections from and to one resource\n  bellwether dependencies accept shop orders            make shop depend on orders"
+    after_help = "Examples:\n  bellwether dependency list                              connections of the last 15 minutes\n  bellwether dependency list --resource shop --since 6h   connections from and to one resource\n  bellwether dependency accept shop orders                make shop depend on orders"
 )]
 pub struct DependenciesArgs {
     #[command(subcommand)]
     command: Option<DependenciesCommand>,
     /// Only connections from or to this resource or host
-    #[arg(long, value_name = "ID")]
+    #[arg(long, global = true, value_name = "ID")]
     resource: Option<ResourceId>,
     /// Include connections that were seen within this duration, at most 24h
     #[arg(long, global = true, default_value = "15m", value_name = "SPAN", value_parser = minutes)]
@@ -38,9 +38,12 @@ pub struct DependenciesArgs {
 
 #[derive(Debug, Clone, Subcommand)]
 enum DependenciesCommand {
+    /// List the connections between services
+    #[command(after_help = "Example:\n  bellwether dependency list --resource shop --since 6h")]
+    List,
     /// Add a suggested dependency to a resource; prints YAML and exits 1 if the API does not manage the resource
     #[command(
-        after_help = "Example:\n  bellwether dependencies accept endpoint:shop database:orders"
+        after_help = "Example:\n  bellwether dependency accept endpoint:shop database:orders"
     )]
     Accept {
         /// The resource that opens the connections
@@ -158,6 +161,6 @@ fn find_suggestion<'a>(
         None => "no such connection was seen",
     };
     Err(CliError::Failed(format!(
-        "a dependency of {from} on {to} is not suggested: {reason}; see `bellwether dependencies --resource {from}`"
+        "a dependency of {from} on {to} is not suggested: {reason}; see `bellwether dependency list --resource {from}`"
     )))
 }

@@ -29,6 +29,7 @@ use crate::{
     pending::format_pending,
     rows::{Resource, dash, decode, format_scalar, or_dash},
     text::{age, now, printable},
+    time::local,
 };
 use cause::Consequences;
 use metrics::Reader;
@@ -120,10 +121,10 @@ fn head(output: &Output, all: &Description) -> String {
     let (now, since, checked) = (now(), resource.health_since, resource.last_updated);
     let status = output.status(&resource.health_status, 0);
     let mut lines = vec![
+        ("Name", dash(&resource.name)),
         ("Resource", dash(&resource.resource_id)),
         ("Type", dash(&resource.resource_type)),
-        ("Name", dash(&resource.name)),
-        ("Status", format!("{status} for {}, since {since}", age(since, now))),
+        ("Status", format!("{status} for {}, since {}", age(since, now), local(since))),
         ("Reason", dash(&resource.reason)),
     ];
     lines.extend(no_result.map(|reason| ("No result", reason)));
@@ -145,7 +146,7 @@ fn head(output: &Output, all: &Description) -> String {
     {
         "never".to_owned()
     } else {
-        format!("{} ago, at {checked}", age(checked, now))
+        format!("{} ago, at {}", age(checked, now), local(checked))
     };
     lines.push(("Observed", observed));
     if !is_reported_by_source(resource) {
@@ -153,9 +154,10 @@ fn head(output: &Output, all: &Description) -> String {
         if let Some(ping) = &all.ping {
             lines.push(("Ping URL", printable(&ping.ping_url)));
             lines.extend(
-                ping.started_at.map(|at| ("Running", format!("for {}, since {at}", age(at, now)))),
+                ping.started_at
+                    .map(|at| ("Running", format!("for {}, since {}", age(at, now), local(at)))),
             );
-            lines.push(("Report due", format!("by {}", ping.deadline)));
+            lines.push(("Report due", format!("by {}", local(ping.deadline))));
         }
         if resource.check.get("push").is_none() {
             lines.push(("Interval", resource.interval.to_string()));
@@ -183,7 +185,6 @@ fn head(output: &Output, all: &Description) -> String {
                 None => dash(&resource.managed_by),
             },
         ),
-        ("Place", format_position(resource)),
     ]);
     lines.into_iter().map(|(name, value)| format!("{name:14}{value}\n")).collect()
 }
@@ -199,15 +200,6 @@ fn format_parents(resource: &Resource) -> String {
 /// Returns true if a source reports the resource's health, so that it has no check of its own.
 fn is_reported_by_source(resource: &Resource) -> bool {
     !resource.check["source"].is_null()
-}
-
-fn format_position(resource: &Resource) -> String {
-    let Resource { shard, term, revision, generation, sequence, .. } = resource;
-    let incarnation = dash(&resource.incarnation);
-    format!(
-        "shard {shard}, term {term}, revision {revision}, generation {generation}, incarnation {incarnation}, \
-         sequence {sequence}"
-    )
 }
 
 fn last_events(output: &Output, events: &[EventView]) -> String {

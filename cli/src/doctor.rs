@@ -1,4 +1,4 @@
-//! `bellwether doctor`: lists blind spots in the monitoring.
+//! `bellwether report doctor`: lists blind spots in the monitoring.
 
 use anstyle::{AnsiColor, Style};
 use api_types::doctor::{DoctorCheckView, DoctorReportView};
@@ -14,10 +14,10 @@ use crate::{
 
 const PATH: [&str; 4] = ["api", "v1", "analysis", "doctor"];
 
-/// `bellwether doctor`.
+/// `bellwether report doctor`.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Examples:\n  bellwether doctor\n  bellwether doctor --min-score 80    exits 1 if the score is lower\n\nEach check has a weight. If it fails, it loses half of that, and the other half in proportion to the affected items.\nThe score is the remaining share of the weights, without the checks that were not examined."
+    after_help = "Examples:\n  bellwether report doctor\n  bellwether report doctor --min-score 80    exits 1 if the score is lower\n\nEach check has a weight. If it fails, it loses half of that, and the other half in proportion to the affected items.\nThe score is the remaining share of the weights, without the checks that were not examined."
 )]
 pub struct DoctorArgs {
     /// Exit with 1 if the score is below this, from 0 to 100

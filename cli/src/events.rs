@@ -1,4 +1,4 @@
-//! `bellwether events list` and `tail`.
+//! `bellwether event list` and `tail`.
 
 mod recent;
 
@@ -14,8 +14,10 @@ use crate::{
     get::fetch_resource,
     output::{Output, note},
     rows::{Resource, decode, names, or_dash},
+    short_names::titled,
     table::TableView,
     text::{ellipsize, printable},
+    time::local,
 };
 
 pub(crate) use recent::Kind;
@@ -68,7 +70,7 @@ async fn list_for_resource(
                 let before = or_dash(status.previous_status.as_ref());
                 table.row([
                     &event.sequence,
-                    &event.time,
+                    &local(&event.time),
                     kind(event),
                     &before,
                     health(event),
@@ -112,7 +114,7 @@ fn show(change: &Change, wanted: Option<&str>, output: &Output) -> Result<(), Cl
     let time = if change.kind == "transition" { row.health_since } else { row.last_updated };
     let value = json!({"event": change.kind, "cursor": change.cursor, "data": change.data});
     output.show_one(&value, id, |output| {
-        status_line(output, &change.kind, &time.to_string(), &status, id)
+        status_line(output, &change.kind, &time.to_string(), &status, &titled(&change.data))
     })
 }
 
@@ -144,7 +146,7 @@ fn status_line(
     status: &EventStatusView,
     id: &str,
 ) -> String {
-    let time = printable(time);
+    let time = printable(&local(time));
     let (before, health) =
         (status.previous_status.as_deref().unwrap_or_default(), &status.health_status);
     let describe = |output: &Output| match (kind, before) {
@@ -186,7 +188,10 @@ mod tests {
         let (view, time) = (fixture(&row), "2026-11-21T10:00:00.000Z");
         assert_eq!(
             status_line(&output, "transition", time, &view, "host:n1"),
-            "2026-11-21T10:00:00.000Z  host:n1                           HEALTHY → WARNING         cpu\n"
+            format!(
+                "{:24}  host:n1                           HEALTHY → WARNING         cpu\n",
+                local(time)
+            )
         );
         assert!(
             status_line(&output, "removed", time, &view, "")

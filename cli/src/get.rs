@@ -19,6 +19,7 @@ use crate::{
     rows::{Resource, decode, decode_each, names},
     short_names,
     text::{ellipsize, printable},
+    time::local,
 };
 use type_filter::TypeFilter;
 
@@ -45,7 +46,10 @@ impl Selection {
 
 /// Lists resources.
 pub async fn run(args: &GetArgs, client: &Client, output: &Output) -> Result<Verdict, CliError> {
-    let mut selection = parse_selection(args.what.as_deref())?;
+    let mut selection = match (parse_selection(args.what.as_deref()), &args.what) {
+        (Err(_), Some(name)) => Selection::One(short_names::id_of(name, client).await?),
+        (parsed, _) => parsed?,
+    };
     let filtered = args.selector.is_some() || args.namespace.is_some() || args.status.is_some();
     if let Selection::One(id) = &mut selection {
         if filtered {
@@ -79,6 +83,14 @@ pub async fn run(args: &GetArgs, client: &Client, output: &Output) -> Result<Ver
     let healthy = !rows.is_empty()
         && rows.iter().all(|row| row.health_status == "HEALTHY" && row.stale_since.is_none());
     Ok(if args.exit_status && !healthy { Verdict::Bad } else { Verdict::Good })
+}
+
+/// Prints one resource, even if its name is also that of a type.
+pub(crate) async fn one(name: &str, client: &Client, output: &Output) -> Result<Verdict, CliError> {
+    let id = short_names::id_of(name, client).await?;
+    let json = fetch_resource(&id, client).await?;
+    output.show_table(&json, vec![id.to_string()], &tables::table(&[decode(&json)?]))?;
+    Ok(Verdict::Good)
 }
 
 /// Fetches all pages of the selected resources.
@@ -185,7 +197,7 @@ fn line(output: &Output, kind: &str, row: &Resource) -> String {
     // For a row that was removed or no longer matches the filter, this is the last known health.
     let health = output.status(&row.health_status, 11);
     let id = printable(&row.resource_id);
-    let time = row.last_updated.to_string();
+    let time = local(row.last_updated);
     let start = format!("{time:24}  {kind:10}  ");
     let reason = printable(&row.reason);
     let used = start.chars().count() + 11 + 2 + id.chars().count().max(32) + 2;

@@ -1,4 +1,4 @@
-//! `bellwether impact`, and the note that `bellwether maintenance add` prints.
+//! `bellwether report impact`, and the note that `bellwether maintenance create` prints.
 
 use std::time::Duration;
 
@@ -28,11 +28,11 @@ const NOTE_TIMEOUT: Duration = Duration::from_secs(3);
 /// The start and end of an outage. The start is now by default.
 type Period = (Option<WallTime>, Option<WallTime>);
 
-/// `bellwether impact`.
+/// `bellwether report impact`.
 #[derive(Debug, Args)]
 #[command(
     group(ArgGroup::new("selection").required(true).multiple(true)),
-    after_help = "Examples:\n  bellwether impact orders-db         one resource\n  bellwether impact --node worker-3   a Kubernetes node or a host\n  bellwether impact --zone eu-1b      everything in a zone\n  bellwether impact -l rack=r12       everything with a label"
+    after_help = "Examples:\n  bellwether report impact orders-db         one resource\n  bellwether report impact --node worker-3   a Kubernetes node or a host\n  bellwether report impact --zone eu-1b      everything in a zone\n  bellwether report impact -l rack=r12       everything with a label"
 )]
 pub struct ImpactArgs {
     /// Resources that are assumed to be down

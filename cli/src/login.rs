@@ -19,6 +19,7 @@ use crate::{
     rows::decode,
     session::SessionFile,
     text::printable,
+    time::local,
 };
 
 /// Stops the reading of an endless input. The node has its own limit.
@@ -73,7 +74,7 @@ pub async fn login(
     output.show(
         &json!({"name": name, "expires_at": expires_at}),
         |_| vec![name.clone()],
-        |_| format!("signed in to {server} as {} until {expires_at}\n", printable(&name)),
+        |_| format!("signed in to {server} as {} until {}\n", printable(&name), local(expires_at)),
     )?;
     if common.credentials.has_token() {
         note("warning: commands ignore the session while BELLWETHER_TOKEN or --token-file is set");

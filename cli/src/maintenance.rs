@@ -1,6 +1,6 @@
 //! `bellwether maintenance`.
 
-pub mod pause;
+pub(crate) mod pause;
 mod preflight;
 mod recurring;
 
@@ -15,27 +15,43 @@ use crate::{
     error::{CliError, Verdict},
     get::fetch_resource,
     impact,
+    objects::{self, MAINTENANCE_WINDOW, edit::edit},
     output::{Output, note},
     prompt::confirm,
     rows::{decode, names},
     short_names,
     table::TableView,
     text::{age, counted, now, printable},
+    time::local,
 };
 
-/// Adds, lists or ends maintenance windows.
+/// The number of resources that a row of the list names.
+const MAX_NAMED: usize = 3;
+
+/// Manages maintenance windows.
 pub async fn run(
     command: &MaintenanceCommand,
     client: &Client,
     output: &Output,
 ) -> Result<Verdict, CliError> {
     match command {
-        MaintenanceCommand::Add(args) => {
-            add(&complete(args, client).await?, client, output).await?;
+        MaintenanceCommand::Create(args) | MaintenanceCommand::Add(args) => {
+            let accepts_mixed_forms = matches!(command, MaintenanceCommand::Create(_));
+            let first = first_resource(args, accepts_mixed_forms, client).await?;
+            add(&complete(args, first, client).await?, client, output).await?;
+        }
+        MaintenanceCommand::Get(args) => {
+            let name = window_name(&args.name, client).await?;
+            return objects::get(&MAINTENANCE_WINDOW, &name, client, output).await;
+        }
+        MaintenanceCommand::Edit(args) => {
+            let mut args = args.with_end_in("ends_at");
+            args.name = window_name(&args.name, client).await?;
+            return edit(&MAINTENANCE_WINDOW, &args, client, output).await;
         }
         MaintenanceCommand::List => list(client, output).await?,
         MaintenanceCommand::Skip { name } => recurring::skip(name, client, output).await?,
-        MaintenanceCommand::End { name } => {
+        MaintenanceCommand::Delete { name } => {
             let name = end(name, client).await?;
             note(&format!(
                 "{name} has ended; its resources show their own health from the next check on"
@@ -45,28 +61,44 @@ pub async fn run(
     Ok(Verdict::Good)
 }
 
-/// Ends the window with this name, or else the only window that was added for a resource of this id or short name.
-/// Returns the window's name.
+/// Ends a window, and returns its name.
 async fn end(name: &str, client: &Client) -> Result<String, CliError> {
     let missing = match client.write(&MAINTENANCE, name, None).await {
-        Err(CliError::Api(error)) if error.status == StatusCode::NOT_FOUND => CliError::Api(error),
+        // A display name can be invalid as the name of a window.
+        Err(CliError::Api(error))
+            if matches!(error.status, StatusCode::NOT_FOUND | StatusCode::BAD_REQUEST) =>
+        {
+            CliError::Api(error)
+        }
         other => return other.map(|_| name.to_owned()),
     };
-    let Ok(response) = client.get(&MAINTENANCE, &[], &Query::new()).await else {
-        return Err(missing);
-    };
-    let windows: Vec<WindowView> = decode(&response.body)?;
+    match window_name(name, client).await {
+        Ok(found) if found != name => client.write(&MAINTENANCE, &found, None).await.map(|_| found),
+        Ok(_) | Err(CliError::Api(_)) => Err(missing),
+        Err(error) => Err(error),
+    }
+}
+
+/// Returns `name`, unless no window has it and it names a resource for which one window was created.
+async fn window_name(name: &str, client: &Client) -> Result<String, CliError> {
+    let windows: Vec<WindowView> =
+        decode(&client.get(&MAINTENANCE, &[], &Query::new()).await?.body)?;
+    if windows.iter().any(|window| window.name == name) {
+        return Ok(name.to_owned());
+    }
     let is_generated_for = |window: &&WindowView| {
         window.resource_ids.iter().any(|id| {
             window.name.starts_with(&format!("{id}-"))
-                && (id == name || id.rsplit(':').next() == Some(name))
+                && (id == name
+                    || id.rsplit(':').next() == Some(name)
+                    || short_names::display(&window.names, id) == name)
         })
     };
     let found: Vec<&str> =
         windows.iter().filter(is_generated_for).map(|window| window.name.as_str()).collect();
     match found.as_slice() {
-        [] => Err(missing),
-        [only] => client.write(&MAINTENANCE, only, None).await.map(|_| (*only).to_owned()),
+        [] => Ok(name.to_owned()),
+        [only] => Ok((*only).to_owned()),
         several => Err(CliError::Failed(format!(
             "`{name}` has several maintenance windows; name one of them: {}",
             printable(&several.join(", "))
@@ -75,8 +107,11 @@ async fn end(name: &str, client: &Client) -> Result<String, CliError> {
 }
 
 /// Resolves short names. If the first argument is a resource, the window covers it and gets a generated name.
-async fn complete(args: &AddArgs, client: &Client) -> Result<AddArgs, CliError> {
-    let first = first_resource(args, client).await?;
+async fn complete(
+    args: &AddArgs,
+    first: Option<ResourceId>,
+    client: &Client,
+) -> Result<AddArgs, CliError> {
     let mut args = args.clone();
     short_names::resolve(&mut args.resources, client).await?;
     // A window may be named after a resource that it lists.
@@ -91,17 +126,28 @@ async fn complete(args: &AddArgs, client: &Client) -> Result<AddArgs, CliError> 
 }
 
 /// Returns the resource that the first argument stands for, or `None` if it is the name of the window.
-async fn first_resource(args: &AddArgs, client: &Client) -> Result<Option<ResourceId>, CliError> {
+///
+/// Without `accepts_mixed_forms`, a short name before full ids names the window, as scripts for `maintenance add` expect.
+async fn first_resource(
+    args: &AddArgs,
+    accepts_mixed_forms: bool,
+    client: &Client,
+) -> Result<Option<ResourceId>, CliError> {
     let is_lone = args.resources.is_empty() && args.selector.is_none();
     let mut id = match ResourceId::new(&args.name) {
         Ok(id) => id,
-        Err(e) if is_lone => return Err(CliError::Usage(format!("invalid resource id: {e}"))),
-        Err(_) => return Ok(None),
+        Err(_) => {
+            return match short_names::id_of(&args.name, client).await {
+                Err(CliError::Usage(_)) if !is_lone => Ok(None),
+                found => found.map(Some),
+            };
+        }
     };
     let has_same_form = args.resources.iter().any(|other| prefix(other) == prefix(&id));
     match (prefix(&id), has_same_form) {
         // If it is misspelt, it is reported like the other ids.
         (Some(_), true) => return Ok(Some(id)),
+        (None, false) if accepts_mixed_forms && !args.resources.is_empty() => {}
         (None, false) if !is_lone => return Ok(None),
         _ => {}
     }
@@ -141,13 +187,14 @@ async fn add(args: &AddArgs, client: &Client, output: &Output) -> Result<(), Cli
         if stored.is_some() { &response } else { &body },
         |_| vec![args.name.clone()],
         |_| {
-            let ends = &requested.ends_at;
-            if warning.is_some() && WallTime::parse_rfc3339(ends).is_some_and(|ends| ends <= now())
+            let ends = local(&requested.ends_at);
+            if warning.is_some()
+                && WallTime::parse_rfc3339(&requested.ends_at).is_some_and(|ends| ends <= now())
             {
                 return format!("{} ended at {ends}; it is stored but has no effect\n", args.name);
             }
             let planned = args.starts.filter(|starts| *starts > now());
-            let from = planned.map(|starts| format!(" from {starts}")).unwrap_or_default();
+            let from = planned.map(|starts| format!(" from {}", local(starts))).unwrap_or_default();
             let covered = covered(stored.as_ref().map(|window| window.covers));
             let within = narrowed(&requested, stored.as_ref().unwrap_or(&requested));
             format!(
@@ -220,8 +267,8 @@ fn table(windows: &[WindowView], now: WallTime) -> TableView {
         table.row([
             &window.name,
             &format!("{}{}", state(window, now), repeats.unwrap_or_default()),
-            &window.starts_at,
-            &window.ends_at,
+            &local(&window.starts_at),
+            &if window.ends_at == pause::NEVER { "-".to_owned() } else { local(&window.ends_at) },
             &selects(window),
             &covers(window),
             &window.reason,
@@ -252,10 +299,13 @@ fn covers(window: &WindowView) -> String {
 }
 
 fn selects(window: &WindowView) -> String {
-    match (window.selector.as_deref().unwrap_or_default(), window.resource_ids.len()) {
-        (selector, 0) => selector.to_owned(),
-        ("", ids) => format!("{ids} named"),
-        (selector, ids) => format!("{selector} and {ids} named"),
+    let ids = window.resource_ids.iter().take(MAX_NAMED);
+    let named = ids.map(|id| short_names::display(&window.names, id));
+    let selector = window.selector.as_deref().filter(|selector| !selector.is_empty());
+    let listed = selector.into_iter().chain(named).collect::<Vec<_>>().join(", ");
+    match window.resource_ids.len().saturating_sub(MAX_NAMED) {
+        0 => listed,
+        more => format!("{listed} and {more} more"),
     }
 }
 
@@ -305,8 +355,9 @@ mod tests {
         assert_eq!(state(&window, now.plus(Millis::from_secs(7_200))), "over");
         assert_eq!(state(&window, now.minus(Millis::from_secs(5_400))), "begins in 30m");
         assert_eq!(
-            selects(&fixture(&json!({"selector": "a=b", "resource_ids": ["x"]}))),
-            "a=b and 1 named"
+            selects(&fixture(&json!({"selector": "a=b", "resource_ids": ["w", "x", "y", "z"],
+                "names": {"w": "Shop"}}))),
+            "a=b, Shop, x, y and 1 more"
         );
     }
 }

@@ -3,8 +3,12 @@
 //! All kinds have the same routes, so objects stay untyped JSON here, and the node validates them.
 
 mod apply;
-mod kind;
-mod secret;
+pub(crate) mod edit;
+pub(crate) mod export;
+pub(crate) mod kind;
+pub(crate) mod secret;
+pub(crate) mod settings;
+pub(crate) mod store;
 #[cfg(test)]
 mod tests;
 
@@ -13,7 +17,7 @@ use config::yaml::to_yaml;
 use serde_json::{Value, json};
 
 use crate::{
-    alerting::{print_list, texts},
+    alerting::{notify, on_call, print_list, status_page, texts},
     client::{Client, Query},
     error::{CliError, Verdict},
     output::{Output, note},
@@ -21,24 +25,21 @@ use crate::{
     text::printable,
 };
 pub(crate) use apply::{ApplyArgs, run as apply};
-pub(crate) use kind::STATUS_PAGE;
-use kind::{DASHBOARD, Kind, OBJECTIVE, RECEIVER, RULE, SCHEDULE, SCRAPE_JOB, SECRET};
+use edit::{CreateArgs, EditArgs};
+use export::ExportArgs;
+use kind::{DASHBOARD, OBJECTIVE, RECEIVER, SCHEDULE, SCRAPE_JOB, SECRET, STATUS_PAGE};
+pub use kind::{Kind, MAINTENANCE_WINDOW, RESOURCE, RULE};
 
-/// The text that the node returns in place of a password, token or webhook URL.
-const REDACTED: &str = "***";
-
-/// The commands for each kind of object, which are flattened into the top level.
+/// The commands for each kind of object, which are flattened into the top level. The binary adds `rule`, which also has
+/// verbs for files.
 #[derive(Debug, Clone, Subcommand)]
 pub enum ObjectsCommand {
-    /// Manage groups of alerting and recording rules
-    #[command(subcommand, alias = "rules", mut_subcommands(|verb| RULE.with_examples(verb)))]
-    Rule(Verb),
-    /// Manage the receivers of notifications
+    /// Manage and test the receivers of notifications
     #[command(subcommand, alias = "receivers", mut_subcommands(|verb| RECEIVER.with_examples(verb)))]
-    Receiver(Verb),
-    /// Manage on-call schedules
+    Receiver(notify::ReceiverCommand),
+    /// Manage on-call schedules and overrides, and show who is on call
     #[command(subcommand, alias = "schedules", mut_subcommands(|verb| SCHEDULE.with_examples(verb)))]
-    Schedule(Verb),
+    Schedule(on_call::ScheduleCommand),
     /// Manage availability objectives (SLOs)
     #[command(subcommand, alias = "objectives", mut_subcommands(|verb| OBJECTIVE.with_examples(verb)))]
     Objective(Verb),
@@ -48,39 +49,46 @@ pub enum ObjectsCommand {
     /// Manage saved dashboards
     #[command(subcommand, alias = "dashboards", mut_subcommands(|verb| DASHBOARD.with_examples(verb)))]
     Dashboard(Verb),
+    /// Manage public status pages, and publish incidents on them
+    #[command(subcommand, alias = "status-pages", mut_subcommands(|verb| STATUS_PAGE.with_examples(verb)))]
+    StatusPage(status_page::StatusPageCommand),
     /// Store passwords and tokens in the cluster; their values cannot be read back
-    #[command(subcommand, alias = "secrets", mut_subcommands(|verb| SECRET.with_examples(verb)))]
-    Secret(SecretCommand),
+    #[command(subcommand, alias = "secrets", mut_subcommands(secret::with_help))]
+    Secret(secret::SecretCommand),
 }
 
-/// The subcommands that every kind has.
+/// The verbs of a kind of object. A kind can have arguments of its own for `create`, `edit` and `delete`.
 #[derive(Debug, Clone, Subcommand)]
-pub enum Verb {
+pub enum Verb<Create: Args = CreateArgs, Edit: Args = EditArgs, Delete: Args = NameArgs> {
+    /// Create an object; fails if it exists
+    Create(Create),
+    /// Change an object with flags, or in your editor
+    Edit(Edit),
+    /// Delete an object that the API owns
+    Delete(Delete),
+    /// The verbs whose arguments are always the same.
+    #[command(flatten)]
+    Common(CommonVerb),
+}
+
+/// The verbs that have the same arguments for every kind.
+#[derive(Debug, Clone, Subcommand)]
+pub enum CommonVerb {
     /// List the objects and their owners: api or config
     List,
     /// Print one object as YAML, which `apply` accepts
     Get(NameArgs),
-    /// Create or replace an object from a YAML or JSON file
+    /// Print objects as a configuration file
+    Export(ExportArgs),
+    /// Create or replace objects from a YAML or JSON file
     Apply(ApplyArgs),
-    /// Delete an object that the API owns
-    Delete(NameArgs),
-}
-
-/// The subcommands of `secret`.
-#[derive(Debug, Clone, Subcommand)]
-pub enum SecretCommand {
-    /// Create or replace a secret; the value comes from a prompt, standard input or a file
-    Set(secret::SetArgs),
-    /// The subcommands that every kind has.
-    #[command(flatten)]
-    Common(Verb),
 }
 
 /// The argument of `get` and `delete`.
 #[derive(Debug, Clone, Args)]
 pub struct NameArgs {
     /// Name of the object
-    name: String,
+    pub(crate) name: String,
 }
 
 /// Runs a command for one kind of object.
@@ -89,32 +97,56 @@ pub async fn run(
     client: &Client,
     output: &Output,
 ) -> Result<Verdict, CliError> {
-    let (kind, verb) = match command {
-        ObjectsCommand::Rule(verb) => (&RULE, verb),
-        ObjectsCommand::Receiver(verb) => (&RECEIVER, verb),
-        ObjectsCommand::Schedule(verb) => (&SCHEDULE, verb),
-        ObjectsCommand::Objective(verb) => (&OBJECTIVE, verb),
-        ObjectsCommand::ScrapeJob(verb) => (&SCRAPE_JOB, verb),
-        ObjectsCommand::Dashboard(verb) => (&DASHBOARD, verb),
-        ObjectsCommand::Secret(SecretCommand::Common(verb)) => (&SECRET, verb),
-        ObjectsCommand::Secret(SecretCommand::Set(args)) => {
-            return secret::set(args, client, output).await;
-        }
-    };
-    match verb {
-        Verb::List => list(kind, client, output).await,
-        Verb::Get(args) => get(kind, &args.name, client, output).await,
-        Verb::Apply(args) => apply(kind, args, client, output).await,
-        Verb::Delete(args) => delete(kind, &args.name, client, output).await,
+    match command {
+        ObjectsCommand::Receiver(command) => notify::run_receiver(command, client, output).await,
+        ObjectsCommand::Schedule(command) => on_call::run_schedule(command, client, output).await,
+        ObjectsCommand::Objective(verb) => run_verb(&OBJECTIVE, verb, client, output).await,
+        ObjectsCommand::ScrapeJob(verb) => run_verb(&SCRAPE_JOB, verb, client, output).await,
+        ObjectsCommand::Dashboard(verb) => run_verb(&DASHBOARD, verb, client, output).await,
+        ObjectsCommand::StatusPage(command) => status_page::run(command, client, output).await,
+        ObjectsCommand::Secret(command) => secret::run(command, client, output).await,
     }
 }
 
+/// Runs a verb for a kind that has no arguments of its own.
+pub async fn run_verb(
+    kind: &Kind,
+    verb: &Verb,
+    client: &Client,
+    output: &Output,
+) -> Result<Verdict, CliError> {
+    match verb {
+        Verb::Create(args) => edit::create(kind, args, client, output).await,
+        Verb::Edit(args) => edit::edit(kind, args, client, output).await,
+        Verb::Delete(args) => delete(kind, &args.name, client, output).await,
+        Verb::Common(verb) => run_common(kind, verb, client, output).await,
+    }
+}
+
+pub(crate) async fn run_common(
+    kind: &Kind,
+    verb: &CommonVerb,
+    client: &Client,
+    output: &Output,
+) -> Result<Verdict, CliError> {
+    match verb {
+        CommonVerb::List => list(kind, client, output).await,
+        CommonVerb::Get(args) => get(kind, &args.name, client, output).await,
+        CommonVerb::Export(args) => export::run(kind, args, client, output).await,
+        CommonVerb::Apply(args) => apply(kind, args, client, output).await,
+    }
+}
+
+/// Returns the objects in the response to a list. Dashboards and status pages are listed as a bare array.
+fn listed(json: &Value) -> &[Value] {
+    items(json.get("items").unwrap_or(json))
+}
+
 async fn list(kind: &Kind, client: &Client, output: &Output) -> Result<Verdict, CliError> {
-    let json = client.get(&kind.path(), &[], &Query::new()).await?.body;
-    // Dashboards are listed as a bare array.
-    let objects = items(json.get("items").unwrap_or(&json));
+    let json = client.get(kind.path, &[], &Query::new()).await?.body;
+    let objects = listed(&json);
     let if_empty =
-        format!("There are no {}s; see `bellwether {} --help`.", kind.noun, kind.command);
+        format!("There are no {}s; see `bellwether {} create --help`.", kind.noun, kind.command);
     let names = names(objects, |object| text(object, "name"));
     print_list(&json, names, (&kind.table(objects), &if_empty), output)
 }
@@ -126,13 +158,9 @@ pub(crate) async fn get(
     client: &Client,
     output: &Output,
 ) -> Result<Verdict, CliError> {
-    let json = client.get(&kind.path(), &[name], &Query::new()).await?.body;
+    let json = client.get(kind.path, &[name], &Query::new()).await?.body;
     output.show(&json, |_| vec![name.to_owned()], |_| to_yaml(&json))?;
-    if json.to_string().contains(REDACTED) {
-        note(&format!(
-            "note: keys are shown as {REDACTED}; before you apply this, replace each with its value or a *_secret key"
-        ));
-    }
+    export::note_hidden_values(&json);
     Ok(Verdict::Good)
 }
 
@@ -143,7 +171,7 @@ pub(crate) async fn delete(
     client: &Client,
     output: &Output,
 ) -> Result<Verdict, CliError> {
-    let response = client.delete(&kind.path(), &[name]).await?.body;
+    let response = client.delete(kind.path, &[name]).await?.body;
     let line = format!("Deleted the {} {}.\n", kind.noun, printable(name));
     output.show(&json!({"deleted": name}), |_| vec![name.to_owned()], |_| line)?;
     note_problems(&response);

@@ -1,4 +1,4 @@
-//! `bellwether ports`: lists the ports that a `ports` check found, and accepts them.
+//! `bellwether port`: lists the ports that a `ports` check found, and accepts them.
 
 use std::slice;
 
@@ -14,20 +14,21 @@ use crate::{
     rows::{decode, names, or_dash},
     short_names,
     table::TableView,
+    time::local,
 };
 
-/// `bellwether ports`.
+/// `bellwether port`.
 #[derive(Debug, Clone, Subcommand)]
 pub enum PortsCommand {
     /// List the open, expected and accepted ports of a resource
-    #[command(after_help = "Example:\n  bellwether ports list host:exposure")]
+    #[command(after_help = "Example:\n  bellwether port list host:exposure")]
     List {
         /// The resource with the `ports` check
         id: ResourceId,
     },
     /// Accept open ports, so that they are no longer a warning
     #[command(
-        after_help = "Examples:\n  bellwether ports accept host:exposure                all unexpected ports\n  bellwether ports accept host:exposure 8080 53/udp    these ports, even before they open"
+        after_help = "Examples:\n  bellwether port accept host:exposure                all unexpected ports\n  bellwether port accept host:exposure 8080 53/udp    these ports, even before they open"
     )]
     Accept {
         /// The resource with the `ports` check
@@ -37,8 +38,11 @@ pub enum PortsCommand {
         ports: Vec<Port>,
     },
     /// Remove ports from the accepted ones, so that they are a warning while they are open
-    #[command(after_help = "Example:\n  bellwether ports revoke host:exposure 8080")]
-    Revoke {
+    #[command(
+        alias = "revoke",
+        after_help = "Example:\n  bellwether port delete host:exposure 8080"
+    )]
+    Delete {
         /// The resource with the `ports` check
         id: ResourceId,
         /// The ports
@@ -56,7 +60,7 @@ pub async fn run(
     let (mut id, decision, ports) = match command {
         PortsCommand::List { id } => (id, None, Vec::new()),
         PortsCommand::Accept { id, ports } => (id, Some("accept"), ports),
-        PortsCommand::Revoke { id, ports } => (id, Some("revoke"), ports),
+        PortsCommand::Delete { id, ports } => (id, Some("revoke"), ports),
     };
     short_names::resolve(slice::from_mut(&mut id), client).await?;
     let path = [&RESOURCES[..], &[id.as_str(), "ports"]].concat();
@@ -89,7 +93,7 @@ fn unexpected(json: &Value) -> Result<Vec<String>, CliError> {
 fn table(ports: &[PortView]) -> TableView {
     let mut table = TableView::new(&["PORT", "STATUS", "OPEN SINCE", "PROCESS"]);
     for PortView { port, status, open_since, process } in ports {
-        let since = open_since.map_or_else(|| "not open".to_owned(), |since| since.to_string());
+        let since = open_since.map_or_else(|| "not open".to_owned(), local);
         table.row([port, status, &since, &or_dash(process.as_ref())]);
     }
     table

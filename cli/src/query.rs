@@ -24,8 +24,8 @@ const MAX_NAMES: usize = 20_000;
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:\n  \
     bellwether query 'count by (health_status) (bellwether_resource_health)'\n  \
-    bellwether query bellwether_resource_cpu_usage_percent --range 6h\n  \
-    bellwether query 'sum by (job) (rate(http_requests_total[5m]))' --range 7d -o json\n  \
+    bellwether query bellwether_resource_cpu_usage_percent --since 6h\n  \
+    bellwether query 'sum by (job) (rate(http_requests_total[5m]))' --since 7d -o json\n  \
     bellwether query 'up == 0' --at 2026-12-24T18:00:00Z\n\n\
     `bellwether series top` shows which metrics there are.")]
 pub struct QueryArgs {
@@ -33,7 +33,7 @@ pub struct QueryArgs {
     #[arg(value_name = "EXPR", allow_hyphen_values = true)]
     expr: String,
     /// Run a range query over this duration, such as 30m or 7d, and draw a chart
-    #[arg(long, value_name = "SPAN")]
+    #[arg(long = "since", alias = "range", value_name = "SPAN")]
     range: Option<Millis>,
     /// Step of the range query [default: chosen to fill the terminal width]
     #[arg(long, value_name = "SPAN", requires = "range")]

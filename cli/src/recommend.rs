@@ -1,4 +1,4 @@
-//! `bellwether recommend`: lists signs of coming failure, better requests for workloads, and waste.
+//! `bellwether report recommend`: lists signs of coming failure, better requests for workloads, and waste.
 
 use std::collections::BTreeSet;
 
@@ -19,10 +19,10 @@ use crate::{
 const PATH: [&str; 4] = ["api", "v1", "analysis", "recommendations"];
 const MAX_LIMIT: u64 = 5_000;
 
-/// `bellwether recommend`.
+/// `bellwether report recommend`.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Examples:\n  bellwether recommend\n  bellwether recommend --kind failure\n  bellwether recommend shop --patch              print the kubectl command for one workload\n  bellwether recommend --namespace web --patch"
+    after_help = "Examples:\n  bellwether report recommend\n  bellwether report recommend --kind failure\n  bellwether report recommend shop --patch              print the kubectl command for one workload\n  bellwether report recommend --namespace web --patch"
 )]
 pub struct RecommendArgs {
     /// Only this resource
@@ -141,7 +141,7 @@ fn remarks(list: &RecommendationListView, is_patch: bool) -> Vec<String> {
             Some("the first analysis of the history has not finished; retry in a few minutes")
         }
         (true, false) => Some("no workload has a patch"),
-        (false, true) => Some("`bellwether recommend --patch` prints the kubectl commands"),
+        (false, true) => Some("`bellwether report recommend --patch` prints the kubectl commands"),
         _ => all.is_empty().then_some("no recommendations"),
     };
     let rest = (list.total > all.len())

@@ -1,4 +1,4 @@
-//! `bellwether events replay`: re-evaluates stored transitions, or resends stored events to a sink.
+//! `bellwether event replay`: re-evaluates stored transitions, or resends stored events to a sink.
 
 mod compare;
 mod follow;
@@ -23,10 +23,10 @@ use crate::{
 /// The help heading of the flags for resending events.
 const SINK: &str = "Options for resending to a sink";
 
-/// `bellwether events replay`.
+/// `bellwether event replay`.
 #[derive(Debug, Clone, Args)]
 #[command(
-    after_help = "Examples:\n  bellwether events replay --since 7d                  check that past transitions are reproducible\n  bellwether events replay --thresholds new.yaml       preview the effect of other thresholds\n  bellwether events replay --thresholds new.yaml -l team=shop --since 24h -o json\n  bellwether events replay --thresholds new.yaml host:n1 --limit 50\n  bellwether events replay --sink NAME                 resend all stored events to this sink\n  bellwether events replay --sink NAME --from 3:1200 --yes\n\nnew.yaml contains only `thresholds:`, in the same format as in a resource:\n  thresholds:\n    cpu_usage_percent: { warning: 80, critical: 95, hysteresis: 5, for: 30s }\n\nThe command re-evaluates each stored transition from the state before it, and changes nothing.\nIt cannot find additional transitions that the new thresholds would have caused, because only\nthe inputs of actual transitions are stored. The prior state, including levels and hold times,\nis the one that the old thresholds produced. Events of removed resources are skipped.\n\nWithout --thresholds, the current policy is used. The command then exits 1 if a transition of the\ncurrent declaration evaluates differently, which would be a bug in Bellwether. With --thresholds,\ndifferences are the expected output, and the exit code is 0.\n\nWith --sink, the command acts like `bellwether sinks reset` and shows the progress until the sink\nhas caught up. Resent events keep their ids, so a consumer that deduplicates by id sees none\ntwice. Ctrl-C ends the command, but the replay continues."
+    after_help = "Examples:\n  bellwether event replay --since 7d                  check that past transitions are reproducible\n  bellwether event replay --thresholds new.yaml       preview the effect of other thresholds\n  bellwether event replay --thresholds new.yaml -l team=shop --since 24h -o json\n  bellwether event replay --thresholds new.yaml host:n1 --limit 50\n  bellwether event replay --sink NAME                 resend all stored events to this sink\n  bellwether event replay --sink NAME --from 3:1200 --yes\n\nnew.yaml contains only `thresholds:`, in the same format as in a resource:\n  thresholds:\n    cpu_usage_percent: { warning: 80, critical: 95, hysteresis: 5, for: 30s }\n\nThe command re-evaluates each stored transition from the state before it, and changes nothing.\nIt cannot find additional transitions that the new thresholds would have caused, because only\nthe inputs of actual transitions are stored. The prior state, including levels and hold times,\nis the one that the old thresholds produced. Events of removed resources are skipped.\n\nWithout --thresholds, the current policy is used. The command then exits 1 if a transition of the\ncurrent declaration evaluates differently, which would be a bug in Bellwether. With --thresholds,\ndifferences are the expected output, and the exit code is 0.\n\nWith --sink, the command acts like `bellwether sink reset` and shows the progress until the sink\nhas caught up. Resent events keep their ids, so a consumer that deduplicates by id sees none\ntwice. Ctrl-C ends the command, but the replay continues."
 )]
 pub struct ReplayArgs {
     /// Resource IDs [default: all resources]
@@ -67,7 +67,7 @@ enum Since {
     At(WallTime),
 }
 
-/// Runs `events replay`.
+/// Runs `event replay`.
 pub async fn run(args: &ReplayArgs, client: &Client, output: &Output) -> Result<Verdict, CliError> {
     match &args.sink {
         Some(sink) => sink::run((sink, &args.from), args.yes, client, output).await,

@@ -16,6 +16,7 @@ use crate::{
     rows::{decode, items, text},
     table::TableView,
     text::{now, printable},
+    time::local,
 };
 
 /// `bellwether route`.
@@ -23,20 +24,24 @@ use crate::{
 pub enum RouteCommand {
     /// Show the receivers that a routing file selects for an alert, or for past alerts
     #[command(
-        after_help = "Examples:\n  bellwether route test -f alertmanager.yml team=shop severity=critical\n  bellwether route test -f alertmanager.yml team=shop --at 2027-01-02T03:00:00Z\n  bellwether route test -f alertmanager.yml --past 7d    route last week's alerts, each at the time it fired"
+        after_help = "Examples:\n  bellwether route test -f alertmanager.yml -l team=shop,severity=critical\n  bellwether route test -f alertmanager.yml -l team=shop --at 2027-01-02T03:00:00Z\n  bellwether route test -f alertmanager.yml --since 7d    route last week's alerts, each at the time it fired"
     )]
     Test {
         /// A node's configuration file, or one in Alertmanager's format
         #[arg(short, long, value_name = "FILE")]
         file: PathBuf,
         /// Labels of the alert
-        #[arg(value_name = "NAME=VALUE", required_unless_present = "past", value_parser = label)]
+        #[arg(short, long = "label", value_name = "NAME=VALUE", value_delimiter = ',', value_parser = label,
+            required_unless_present_any = ["past", "pairs"])]
         labels: Vec<(String, String)>,
+        /// The former spelling of --label
+        #[arg(hide = true, value_parser = label)]
+        pairs: Vec<(String, String)>,
         /// Time at which to evaluate time intervals [default: now]
-        #[arg(long, value_name = "TIME", value_parser = |text: &str| WallTime::parse_rfc3339(text).ok_or("expected a time such as 2027-01-02T03:00:00Z"))]
+        #[arg(long, value_name = "TIME", value_parser = crate::time::parse)]
         at: Option<WallTime>,
         /// Route the alerts of the node's incidents within this duration instead
-        #[arg(long, value_name = "SPAN", conflicts_with_all = ["labels", "at"])]
+        #[arg(long = "since", alias = "past", value_name = "SPAN", conflicts_with_all = ["labels", "pairs", "at"])]
         past: Option<Millis>,
     },
 }
@@ -65,12 +70,15 @@ pub async fn run(
     client: &Client,
     output: &Output,
 ) -> Result<Verdict, CliError> {
-    let RouteCommand::Test { labels, at, past, .. } = command;
+    let RouteCommand::Test { labels, pairs, at, past, .. } = command;
     if let Some(span) = past {
         return replay(routing, now().minus(*span), client, output).await;
     }
-    let found =
-        matching_routes(routing, &alerts::labels(labels.iter().cloned()), at.unwrap_or_else(now));
+    let found = matching_routes(
+        routing,
+        &alerts::labels(labels.iter().chain(pairs).cloned()),
+        at.unwrap_or_else(now),
+    );
     output.show(
         &found,
         |found| texts(found, "receiver"),
@@ -119,7 +127,7 @@ async fn replay(
         let would = items(&routes).iter().map(displayed).collect::<Vec<_>>().join(",");
         table.row([
             &incident.id.to_string(),
-            &format!("{:.19}Z", at.to_string()),
+            &local(at),
             &incident.notified.join(","),
             &would,
             &alerts::format_labels(labels),

@@ -66,6 +66,18 @@ pub fn format_scalar(value: &Value) -> String {
     }
 }
 
+/// Returns the item of a list that has this text at `key`. `noun` is the command that lists them.
+pub(crate) fn find<'a>(
+    list: &'a Value,
+    key: &str,
+    wanted: &str,
+    noun: &str,
+) -> Result<&'a Value, CliError> {
+    items(list).iter().find(|item| item[key] == wanted).ok_or_else(|| {
+        CliError::Failed(format!("there is no {noun} {wanted}; see `bellwether {noun} list`"))
+    })
+}
+
 /// The items of a list, or of the first list within an object.
 pub fn items(value: &Value) -> &[Value] {
     match value {

@@ -1,16 +1,21 @@
-//! Resolves short names to resource ids: `shop` stands for `endpoint:shop` or `deployment:prod:web:shop`.
+//! Resolves short names and display names to resource ids: `shop` stands for `endpoint:shop` or
+//! `deployment:prod:web:shop`.
 //!
 //! An argument with a colon is an id and causes no request. A name that matches nothing stays unchanged, because it may
 //! be the id of a resource that was removed or is not declared yet. The node lists only the caller's scope.
 
+use std::collections::BTreeMap;
+
 use model::ResourceId;
 use reqwest::StatusCode;
+use serde_json::Value;
 
 use crate::{
     client::{Client, Query, RESOURCES},
     error::CliError,
     output::note,
     rows::text,
+    text::printable,
 };
 
 /// The maximum number of ids to search.
@@ -18,7 +23,8 @@ const MAX_IDS: usize = 250_000;
 /// The maximum number of matches that an error lists.
 const MAX_LISTED: usize = 10;
 
-/// Replaces each short name with the only id whose last segment it is. An exact id takes precedence.
+/// Replaces each name with the id that it stands for. An exact id takes precedence, then an id's last segment, and then a
+/// display name.
 ///
 /// # Errors
 ///
@@ -29,20 +35,7 @@ pub async fn resolve(ids: &mut [ResourceId], client: &Client) -> Result<(), CliE
     if names.is_empty() || (names.len() == 1 && !is_missing(names[0].as_str(), client).await) {
         return Ok(());
     }
-    let query: Query = vec![("fields", "resource_id".to_owned()), ("limit", "5000".to_owned())];
-    let rows = match client.list(&RESOURCES, &[], &query, MAX_IDS + 1).await {
-        Ok(rows) => rows,
-        // The caller may not list resources, or the node is too old for `fields`.
-        Err(CliError::Api(rejection)) if matches!(rejection.status.as_u16(), 400 | 403) => {
-            return Ok(());
-        }
-        Err(error) => return Err(error),
-    };
-    if rows.len() > MAX_IDS {
-        note("there are too many resources to search for a short name; use the full id");
-        return Ok(());
-    }
-    let known: Vec<&str> = rows.iter().map(|row| text(row, "resource_id")).collect();
+    let known = list(client).await?;
     for name in names {
         if let Some(id) = unique_match(name.as_str(), &known)? {
             *name = id;
@@ -51,19 +44,91 @@ pub async fn resolve(ids: &mut [ResourceId], client: &Client) -> Result<(), CliE
     Ok(())
 }
 
+/// Like [`resolve`], for text that need not have the form of an id, such as `Büro Köln`.
+///
+/// # Errors
+///
+/// Also a usage error if such text is the name of no resource.
+pub async fn id_of(name: &str, client: &Client) -> Result<ResourceId, CliError> {
+    match ResourceId::new(name) {
+        Ok(mut id) => {
+            resolve(std::slice::from_mut(&mut id), client).await?;
+            Ok(id)
+        }
+        Err(invalid) => unique_match(name, &list(client).await?)?.ok_or_else(|| {
+            CliError::Usage(format!(
+                "no resource is named {name:?}, and it is not an id: {invalid}"
+            ))
+        }),
+    }
+}
+
+/// Returns the display name for an id from the `names` of a response, which older nodes do not send.
+pub(crate) fn display<'a>(names: &'a BTreeMap<String, String>, id: &'a str) -> &'a str {
+    names.get(id).map_or(id, String::as_str)
+}
+
+/// Returns true if a display name is the end of the id, so that printing both would add nothing.
+pub(crate) fn is_in_id(name: &str, id: &str) -> bool {
+    id.ends_with(name)
+}
+
+/// Formats a resource for a message, as `endpoint:shop` or `Web shop (endpoint:shop)`.
+pub(crate) fn titled(resource: &Value) -> String {
+    let id = text(resource, "resource_id");
+    let name = text(resource, "name");
+    printable(&if is_in_id(name, id) { id.to_owned() } else { format!("{name} ({id})") })
+}
+
+/// Returns these fields of the resources that a selector matches.
+pub(crate) async fn select(
+    selector: Option<&str>,
+    fields: &str,
+    client: &Client,
+) -> Result<Vec<Value>, CliError> {
+    let mut query: Query = vec![("fields", fields.to_owned()), ("limit", "5000".to_owned())];
+    query.extend(selector.map(|selector| ("labels", selector.to_owned())));
+    let rows = client.list(&RESOURCES, &[], &query, MAX_IDS + 1).await?;
+    if rows.len() > MAX_IDS {
+        return Err(CliError::Failed(format!(
+            "there are more than {MAX_IDS} resources to search; use full ids or a narrower selector"
+        )));
+    }
+    Ok(rows)
+}
+
+async fn list(client: &Client) -> Result<Vec<Value>, CliError> {
+    match select(None, "resource_id,name", client).await {
+        // The caller may not list resources, or the node is too old for `fields`.
+        Err(CliError::Api(rejection)) if matches!(rejection.status.as_u16(), 400 | 403) => {
+            Ok(Vec::new())
+        }
+        // The argument may still be an exact id, or the name of something else.
+        Err(CliError::Failed(reason)) => {
+            note(&reason);
+            Ok(Vec::new())
+        }
+        result => result,
+    }
+}
+
 /// Returns true if the node responds with 404. Other errors are left for the command's own request to report.
 async fn is_missing(id: &str, client: &Client) -> bool {
     let response = client.get(&RESOURCES, &[id], &Query::new()).await;
     matches!(response, Err(CliError::Api(rejection)) if rejection.status == StatusCode::NOT_FOUND)
 }
 
-fn unique_match(name: &str, known: &[&str]) -> Result<Option<ResourceId>, CliError> {
-    if known.contains(&name) {
+fn unique_match(name: &str, known: &[Value]) -> Result<Option<ResourceId>, CliError> {
+    if known.iter().any(|row| row["resource_id"] == name) {
         return Ok(None);
     }
     let suffix = format!(":{name}");
-    let matching = known.iter().filter(|id| id.ends_with(&suffix));
-    let mut found: Vec<ResourceId> = matching.filter_map(|id| id.parse().ok()).collect();
+    let id = |row: &Value| text(row, "resource_id").parse().ok();
+    let matching = known.iter().filter(|row| text(row, "resource_id").ends_with(&suffix));
+    let mut found: Vec<ResourceId> = matching.filter_map(id).collect();
+    if found.is_empty() {
+        found = known.iter().filter(|row| row["name"] == name).filter_map(id).collect();
+    }
     if found.len() <= 1 {
         return Ok(found.pop());
     }
@@ -81,11 +146,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn short_name_is_the_last_segment_of_one_id() {
+    fn name_is_the_last_segment_of_one_id_or_else_a_display_name() {
         let known = ["db", "database:db", "endpoint:workshop", "deployment:prod:web:shop"];
+        let mut known = known.map(|id| serde_json::json!({"resource_id": id, "name": "shop"}));
+        known[2]["name"] = "Büro Köln".into();
         let found = |name: &str| unique_match(name, &known).unwrap().map(|id| id.to_string());
         assert_eq!(found("shop").as_deref(), Some("deployment:prod:web:shop"));
         assert_eq!(found("db"), None, "the exact id takes precedence");
+        assert_eq!(found("Büro Köln").as_deref(), Some("endpoint:workshop"));
         assert_eq!(found("web"), None);
     }
 }

@@ -1,4 +1,4 @@
-//! `bellwether sources`: lists discovery sources and their state.
+//! `bellwether source list`: lists discovery sources and their state.
 
 use api_types::sources::SourceView;
 use model::cost::format_money;

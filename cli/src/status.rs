@@ -14,6 +14,7 @@ use crate::{
     error::{CliError, Verdict},
     output::Output,
     rows::{dash, decode, names, or_dash},
+    short_names::display,
     table::TableView,
     text::{age_of, grouped, now, printable},
 };
@@ -34,6 +35,8 @@ struct Situation {
     causes: Vec<Cause>,
     coverage: Option<f64>,
     nodes: Vec<Node>,
+    #[serde(default)]
+    names: BTreeMap<String, String>,
 }
 
 #[derive(Deserialize)]
@@ -147,7 +150,7 @@ impl Situation {
         for cause in &self.causes {
             table.row([
                 &cause.health_status,
-                &cause.title(),
+                &cause.title(display(&self.names, &cause.subject)),
                 &age_of(&cause.since, at),
                 &or_dash(cause.incidents.first()),
                 &cause.response(),
@@ -156,7 +159,7 @@ impl Situation {
         }
         let more = match self.problems.saturating_sub(self.causes.len()) {
             0 => String::new(),
-            count => format!("and {count} more; run `bellwether incidents --open`\n"),
+            count => format!("and {count} more; run `bellwether incident list --open`\n"),
         };
         let reason = |cause: &Cause| {
             let (id, reason) = (cause.incidents.first()?, cause.not_notified.as_ref()?);
@@ -168,10 +171,10 @@ impl Situation {
 }
 
 impl Cause {
-    fn title(&self) -> String {
+    fn title(&self, name: &str) -> String {
         match self.resources.saturating_sub(1).saturating_add(self.followers) {
-            0 => self.subject.clone(),
-            others => format!("{} (+{})", self.subject, grouped(others)),
+            0 => name.to_owned(),
+            others => format!("{name} (+{})", grouped(others)),
         }
     }
 

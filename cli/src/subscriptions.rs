@@ -1,4 +1,4 @@
-//! `bellwether subscriptions`: manages the subscriptions on a sink's topic.
+//! `bellwether subscription`: manages the subscriptions on a sink's topic.
 
 use api_types::sinks::{SinkView, SubscriptionView};
 use clap::{Args, Subcommand};
@@ -15,7 +15,7 @@ use crate::{
     text::{grouped, printable},
 };
 
-/// `bellwether subscriptions`.
+/// `bellwether subscription`.
 #[derive(Debug, Args)]
 pub struct SubscriptionsArgs {
     /// Name of the sink [default: the only one that has subscriptions]
@@ -25,18 +25,18 @@ pub struct SubscriptionsArgs {
     command: SubscriptionsCommand,
 }
 
-/// The subcommands of `bellwether subscriptions`.
+/// The subcommands of `bellwether subscription`.
 #[derive(Debug, Subcommand)]
 enum SubscriptionsCommand {
     /// List subscriptions with their backlog of unacknowledged events
     #[command(after_help = "Examples:\n  \
-        bellwether subscriptions list\n  \
-        bellwether subscriptions list -o json | jq '.[] | select(.backlog > 1000) | .name'")]
+        bellwether subscription list\n  \
+        bellwether subscription list -o json | jq '.[] | select(.backlog > 1000) | .name'")]
     List,
     /// Create a subscription, so that events are retained for it before its first consumer connects
     #[command(after_help = "Examples:\n  \
-        bellwether subscriptions create pager\n  \
-        bellwether subscriptions create report --from oldest")]
+        bellwether subscription create pager\n  \
+        bellwether subscription create report --from oldest")]
     Create {
         /// Name of the subscription
         #[arg(value_name = "SUBSCRIPTION")]
@@ -47,8 +47,8 @@ enum SubscriptionsCommand {
     },
     /// Move a subscription's position to redeliver or skip events
     #[command(after_help = "Examples:\n  \
-        bellwether subscriptions reset report --to oldest\n  \
-        bellwether subscriptions reset pager --to 2027-01-31T22:00:00Z")]
+        bellwether subscription reset report --to oldest\n  \
+        bellwether subscription reset pager --to 2027-01-31T22:00:00Z")]
     Reset {
         /// Name of the subscription
         #[arg(value_name = "SUBSCRIPTION")]
@@ -61,7 +61,7 @@ enum SubscriptionsCommand {
         yes: bool,
     },
     /// Delete a subscription; its consumers must be disconnected
-    #[command(after_help = "Example:\n  bellwether subscriptions delete report")]
+    #[command(after_help = "Example:\n  bellwether subscription delete report")]
     Delete {
         /// Name of the subscription
         #[arg(value_name = "SUBSCRIPTION")]
@@ -122,7 +122,9 @@ fn default_sink(sinks: &[SinkView]) -> Result<String, CliError> {
     let names: Vec<&str> = topics.map(|sink| &*sink.name).collect();
     match &names[..] {
         [only] => Ok((*only).to_owned()),
-        [] => Err(CliError::Failed("no sink has subscriptions; see `bellwether sinks`".to_owned())),
+        [] => Err(CliError::Failed(
+            "no sink has subscriptions; see `bellwether sink list`".to_owned(),
+        )),
         several => Err(CliError::Failed(format!(
             "there are several sinks; choose one with --sink: {}",
             several.join(", ")

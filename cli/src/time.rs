@@ -1,6 +1,8 @@
-//! Parses the times in command-line flags.
+//! Parses the times in command-line flags, and formats times for people.
 
-use jiff::{civil::DateTime, tz::TimeZone};
+use std::fmt::Display;
+
+use jiff::{Timestamp, civil::DateTime, tz::TimeZone};
 use model::WallTime;
 
 const LOCAL_FORMATS: [&str; 4] =
@@ -21,6 +23,21 @@ pub(crate) fn parse(text: &str) -> Result<WallTime, &'static str> {
         }
     };
     parse_local(text, &zone)
+}
+
+/// Formats an RFC 3339 time in this machine's time zone, as `2027-01-31 22:00:00 CET`. Other text stays as it is.
+pub fn local(time: impl Display) -> String {
+    let text = time.to_string();
+    let zone = TimeZone::try_system().unwrap_or(TimeZone::UTC);
+    match text.parse::<Timestamp>() {
+        Ok(time) => time.to_zoned_datetime(zone).strftime("%Y-%m-%d %H:%M:%S %Z").to_string(),
+        Err(_) => text,
+    }
+}
+
+/// Returns the IANA name of this machine's time zone.
+pub(crate) fn zone_name() -> Option<String> {
+    TimeZone::try_system().ok()?.iana_name().map(str::to_owned)
 }
 
 fn parse_local(text: &str, zone: &TimeZone) -> Result<WallTime, &'static str> {

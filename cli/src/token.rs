@@ -10,9 +10,10 @@ use crate::{
     client::{Client, Query},
     error::{CliError, Verdict},
     output::{Output, note},
-    rows::{decode, names, or_dash},
+    rows::{decode, find, names, or_dash},
     table::TableView,
     text::{age, now, printable},
+    time::local,
 };
 
 /// The API path of tokens.
@@ -44,9 +45,15 @@ pub enum TokenCommand {
     /// List tokens, without their secrets
     #[command(after_help = "Example:\n  bellwether token list")]
     List,
+    /// Show one token, without its secret
+    #[command(after_help = "Example:\n  bellwether token get ci")]
+    Get {
+        /// Token ID from `token list`, or the token's name if it is unique
+        id: String,
+    },
     /// Revoke a token and close its open streams
-    #[command(after_help = "Example:\n  bellwether token revoke 3f9a1c0b2d4e")]
-    Revoke {
+    #[command(alias = "revoke", after_help = "Example:\n  bellwether token delete 3f9a1c0b2d4e")]
+    Delete {
         /// Token ID from `token list`, or the token's name if it is unique
         #[arg(value_name = "ID")]
         id: String,
@@ -77,7 +84,7 @@ pub async fn run(
             if output.format == Format::Table {
                 note(&format!(
                     "Copy it now: it cannot be displayed again. To use it: export BELLWETHER_TOKEN=…; to revoke \
-                     it: bellwether token revoke {id}"
+                     it: bellwether token delete {id}"
                 ));
             }
             if is_authentication_off(client).await {
@@ -92,7 +99,14 @@ pub async fn run(
             let tokens: Vec<TokenView> = decode(&json)?;
             output.show_table(&json, names(&tokens, |one| &one.id), &table(&tokens))?;
         }
-        TokenCommand::Revoke { id } => {
+        TokenCommand::Get { id } => {
+            let all = client.get(&TOKENS, &[], &Query::new()).await?.body;
+            let tokens: Vec<TokenView> = decode(&all)?;
+            let id = resolve_token_id(&tokens, id)?;
+            let json = find(&all, "id", id, "token")?;
+            output.show_table(json, vec![id.to_owned()], &table(&[decode(json)?]))?;
+        }
+        TokenCommand::Delete { id } => {
             let tokens: Vec<TokenView> =
                 decode(&client.get(&TOKENS, &[], &Query::new()).await?.body)?;
             let id = resolve_token_id(&tokens, id)?;
@@ -137,7 +151,7 @@ fn table(tokens: &[TokenView]) -> TableView {
             &token.role,
             &token.selector,
             &age(token.made_at, now),
-            &or_dash(token.expires_at),
+            &or_dash(token.expires_at.map(local)),
         ]);
     }
     table

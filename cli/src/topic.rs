@@ -1,4 +1,4 @@
-//! The interface for reading the topic of any broker, and `bellwether events tail` for topics.
+//! The interface for reading the topic of any broker, and `bellwether event tail` for topics.
 
 use std::{collections::HashMap, fmt::Display, ops::ControlFlow, sync::Mutex, time::Duration};
 

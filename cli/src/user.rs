@@ -13,6 +13,7 @@ use crate::{
     rows::{decode, names},
     table::TableView,
     text::{age, now, printable},
+    time::local,
     token::is_authentication_off,
 };
 
@@ -46,10 +47,11 @@ pub enum UserCommand {
     },
     /// Change a user's role or selector, and end the user's sessions
     #[command(
+        alias = "update",
         group(clap::ArgGroup::new("change").required(true).multiple(true)),
-        after_help = "Examples:\n  bellwether user update ann -l team=payments\n  bellwether user update ann --role admin -l ''"
+        after_help = "Examples:\n  bellwether user edit ann -l team=payments\n  bellwether user edit ann --role admin -l ''"
     )]
-    Update {
+    Edit {
         /// Name of the user
         name: String,
         /// New role [default: unchanged]
@@ -117,7 +119,7 @@ pub async fn run(
             let json = client.get(&USERS, &[name], &Query::new()).await?.body;
             show(&json, &[decode(&json)?], output)?;
         }
-        UserCommand::Update { name, role, selector } => {
+        UserCommand::Edit { name, role, selector } => {
             let change = |user: &mut UserView| {
                 if let Some(role) = role {
                     user.role = role.to_string();
@@ -179,7 +181,10 @@ fn show_link(json: &Value, name: &str, output: &Output) -> Result<(), CliError> 
     output.show(json, |_| vec![link.clone()], |_| format!("{}\n", printable(&link)))?;
     if output.format == Format::Table {
         let name = printable(name);
-        note(&format!("Send this link to {name}. It works once, until {link_expires_at}."));
+        note(&format!(
+            "Send this link to {name}. It works once, until {}.",
+            local(link_expires_at)
+        ));
     }
     if link.starts_with('/') {
         note("Put the node's URL in front of the link, or set `alerts.external_url`.");

@@ -1,4 +1,4 @@
-//! `bellwether events verify`: checks that event files contain every event once and in order.
+//! `bellwether event verify`: checks that event files contain every event once and in order.
 //!
 //! Invariant: events are streamed, so memory grows with resources and shards, not with events.
 

@@ -4,49 +4,68 @@
 
 pub(crate) mod args;
 mod commands;
+mod display_names;
 pub(crate) mod explain;
 pub(crate) mod help;
 
 pub(crate) use commands::backup::scheduled as scheduled_backup;
 
-use std::{io, process::ExitCode, slice, time::Duration};
+use std::{env, ffi::OsString, io, process::ExitCode, time::Duration};
 
 use clap::CommandFactory;
 use cli::{
-    actions, add, agent,
-    alerting::{self, AlertingCommand},
-    analyze, approval,
+    actions, add, agent, alerting, analyze, approval,
     audit::{self, AuditCommand},
     certs,
     client::Client,
-    cluster, config, cost, coverage, delete, dependencies, describe,
+    cluster, config, dependencies,
     error::{CliError, Verdict},
     events, get, import, login, maintenance, objects,
     output::{Output, note},
-    ports, query, replay, series, short_names, sinks, status, subscriptions, token, topic, user,
-    verify,
+    ports, query, replay,
+    resource::{self, ResourceCommand},
+    series, short_names, sinks, status, subscriptions, token, topic, user, verify,
 };
 
 use crate::{kinds::KINDS, run};
-use args::{Cli, Command, EventsCommand, ResourceCommand};
+use args::{CheckCommand, Cli, Command, EventsCommand};
 use commands::{
     analysis,
     backup::{self, BackupCommand},
     bench, check,
     config::{ConfigCommand, diff, init},
-    rules, sources, version,
+    rules::{self, CheckFiles, RouteVerb, RuleCommand, TestCommand},
+    sources, version,
 };
 
 /// The time to wait for file-reading threads at shutdown. On a hung mount they never finish and would keep the process
 /// alive.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Runs the command.
-pub(crate) fn execute(cli: Cli) -> ExitCode {
+/// Parses the command line, and runs the command.
+pub(crate) fn main() -> ExitCode {
+    let arguments: Vec<OsString> = env::args_os().collect();
+    let parsed = match help::try_parse(&arguments) {
+        Ok(cli) => Ok(cli),
+        Err(error) if display_names::is_invalid_id(&error) => {
+            block_on(display_names::parse(&arguments))
+        }
+        Err(error) => error.exit(),
+    };
+    parsed.map_or_else(|error| report(&error), execute)
+}
+
+fn execute(cli: Cli) -> ExitCode {
     let output = Output::new(&cli.common);
     let result = match cli.command {
         Command::Run(args) => return run_node(args),
-        Command::Check(command) => check::run(&command, &output),
+        Command::Config(ConfigCommand::Validate(args))
+        | Command::Check(CheckCommand::Config(args)) => check::run(&args, &output),
+        Command::Rule(RuleCommand::Validate { files }) => CheckFiles::Rules { files }.run(&output),
+        Command::Route(RouteVerb::Validate { file }) => CheckFiles::Routes { file }.run(&output),
+        Command::Check(CheckCommand::Files(files)) => files.run(&output),
+        Command::Rule(RuleCommand::Test { files })
+        | Command::Test(TestCommand::Rules { files }) => rules::test(&files, &output),
         Command::Completion { shell } => completion(shell, &output),
         Command::Version => version::run(&output),
         Command::Explain { kind, page } => explain::run(kind.as_deref(), page, &output),
@@ -75,18 +94,17 @@ pub(crate) fn execute(cli: Cli) -> ExitCode {
             .map(|client| client.wait_for_approvals(cli.common.wait_for_approval))
             .and_then(|client| block_on(run_remote(command, &client, &output))),
     };
-    match result {
-        Ok(verdict) => verdict.into(),
-        Err(error) => {
-            if !matches!(error, CliError::Closed(_)) {
-                note(&format!("error: {error}"));
-            }
-            error.exit_code()
-        }
-    }
+    result.map_or_else(|error| report(&error), ExitCode::from)
 }
 
-fn block_on(work: impl Future<Output = Result<Verdict, CliError>>) -> Result<Verdict, CliError> {
+fn report(error: &CliError) -> ExitCode {
+    if !matches!(error, CliError::Closed(_)) {
+        note(&format!("error: {error}"));
+    }
+    error.exit_code()
+}
+
+fn block_on<T>(work: impl Future<Output = Result<T, CliError>>) -> Result<T, CliError> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(|e| CliError::Failed(format!("cannot start: {e}")))?;
     runtime.block_on(Box::pin(work))
@@ -100,12 +118,12 @@ async fn run_remote(
 ) -> Result<Verdict, CliError> {
     resolve_arguments(&mut command, client).await?;
     match command {
-        Command::Get(args) | Command::Resource(ResourceCommand::List(args)) => {
-            get::run(&args, client, output).await
-        }
+        Command::Get(args) => get::run(&args, client, output).await,
         Command::Add(args) => add::run(&args, client, output).await,
-        Command::Delete(args) => delete::run(args, client, output).await,
-        Command::Describe { id } => describe::run(&id, KINDS, client, output).await,
+        Command::Resource(command) => resource::run(&command, KINDS, client, output).await,
+        Command::ResourceShortcut(verb) => {
+            resource::run(&ResourceCommand::Shortcut(verb), KINDS, client, output).await
+        }
         Command::Events(EventsCommand::List(args)) => events::list(&args, client, output).await,
         Command::Events(EventsCommand::Tail { args, topic }) if topic.is_given() => {
             topic::tail(&args, &*topic.reader()?, output).await
@@ -120,9 +138,6 @@ async fn run_remote(
             verify::run_node_files(client, output).await
         }
         Command::Events(EventsCommand::Replay(args)) => replay::run(&args, client, output).await,
-        Command::Coverage(args) => coverage::run(&args, client, output).await,
-        Command::Pause(args) => maintenance::pause::start(&args, client).await,
-        Command::Resume(args) => maintenance::pause::end(&args, client).await,
         Command::Maintenance(command) => maintenance::run(&command, client, output).await,
         Command::Config(ConfigCommand::Apply(args)) => config::apply(&args, client, output).await,
         Command::Config(ConfigCommand::Export) => config::export(client, output).await,
@@ -134,7 +149,9 @@ async fn run_remote(
         Command::Config(ConfigCommand::Diff { files, exit_code }) => {
             diff::run(files, exit_code, client, output).await
         }
-        Command::Reload => config::reload(client, output).await,
+        Command::Config(ConfigCommand::Reload) | Command::Reload => {
+            config::reload(client, output).await
+        }
         Command::Status => status::run(client, output).await,
         Command::Sinks { command } => sinks::run(command.as_ref(), client, output).await,
         Command::Sources(_) => cli::sources::run(client, output).await,
@@ -144,11 +161,16 @@ async fn run_remote(
         Command::Series(command) => series::run(&command, client, output).await,
         Command::Alerting(command) => alerting::run(&command, client, output).await,
         Command::Objects(command) => objects::run(&command, client, output).await,
-        Command::Route(command) => rules::test_route(&command, client, output).await,
-        Command::Test(command) => rules::test(&command, output),
+        Command::Route(RouteVerb::Test(command)) => {
+            rules::test_route(&command, client, output).await
+        }
+        Command::Rule(RuleCommand::Verb(verb)) => {
+            objects::run_verb(&objects::RULE, &verb, client, output).await
+        }
         Command::Actions(command) => actions::run(&command, client, output).await,
-        Command::Analysis(command) => analysis::run(command, client, output).await,
-        Command::Cost(args) => cost::run(&args, client, output).await,
+        Command::Report(command) | Command::FormerReport(command) => {
+            analysis::run(command, client, output).await
+        }
         Command::Subscriptions(args) => subscriptions::run(&args, client, output).await,
         Command::Cluster(command) => cluster::run(&command, client, output).await,
         Command::Agent(command) => agent::run(&command, client, output).await,
@@ -167,7 +189,10 @@ async fn run_remote(
         | Command::Login(_)
         | Command::Logout
         | Command::Certs(_)
-        | Command::Config(ConfigCommand::Init { .. })
+        | Command::Config(ConfigCommand::Init { .. } | ConfigCommand::Validate(_))
+        | Command::Rule(RuleCommand::Validate { .. } | RuleCommand::Test { .. })
+        | Command::Route(RouteVerb::Validate { .. })
+        | Command::Test(_)
         | Command::Completion { .. }
         | Command::Version => {
             unreachable!("local commands are handled in `execute`")
@@ -177,20 +202,15 @@ async fn run_remote(
     }
 }
 
-/// Resolves the arguments that are always resource ids. `get`, `maintenance add` and `why-not` resolve theirs
-/// themselves, because their argument can also be a type, a window name or an alert.
+/// Resolves the short names of the commands that do not do so themselves.
 async fn resolve_arguments(command: &mut Command, client: &Client) -> Result<(), CliError> {
     let ids = match command {
-        Command::Describe { id } => slice::from_mut(id),
         Command::Events(EventsCommand::List(args)) => args.id.as_mut_slice(),
         // Reading a topic must work without a node.
         Command::Events(EventsCommand::Tail { topic, .. }) if topic.is_given() => return Ok(()),
         Command::Events(EventsCommand::Tail { args, .. }) => args.resource.as_mut_slice(),
         Command::Events(EventsCommand::Replay(args)) => args.resources.as_mut_slice(),
         Command::Actions(command) => command.resources_mut(),
-        Command::Pause(args) | Command::Resume(args) => args.ids.as_mut_slice(),
-        Command::Coverage(args) => args.id.as_mut_slice(),
-        Command::Alerting(AlertingCommand::Uptime(args)) => args.id.as_mut_slice(),
         _ => return Ok(()),
     };
     short_names::resolve(ids, client).await
@@ -213,7 +233,14 @@ fn run_node(args: args::RunArgs) -> ExitCode {
 
 fn completion(shell: clap_complete::Shell, output: &Output) -> Result<Verdict, CliError> {
     let mut script = Vec::new();
-    clap_complete::generate(shell, &mut Cli::command(), "bellwether", &mut script);
+    // The generator would also offer hidden commands.
+    let all = Cli::command();
+    let listed = all.get_subcommands().filter(|command| !command.is_hide_set());
+    let mut root = clap::Command::new("bellwether")
+        .version(env!("CARGO_PKG_VERSION"))
+        .args(all.get_arguments())
+        .subcommands(listed);
+    clap_complete::generate(shell, &mut root, "bellwether", &mut script);
     let script =
         String::from_utf8(script).map_err(|e| CliError::Failed(io::Error::other(e).to_string()))?;
     output.print(&script)?;

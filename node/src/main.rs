@@ -28,5 +28,5 @@ fn main() -> ExitCode {
     }
     #[cfg(feature = "chaos")]
     kit::chaos::set_hook(raft::chaos::strike);
-    cli::execute(cli::help::parse())
+    cli::main()
 }

@@ -1,4 +1,4 @@
-//! The subcommands and flags of `bellwether actions`.
+//! The subcommands and flags of `bellwether action`.
 
 use clap::{Args, Subcommand};
 use model::ResourceId;
@@ -22,12 +22,12 @@ const STATES: [&str; 12] = [
     "cancelled",
 ];
 
-/// `bellwether actions`.
+/// `bellwether action`.
 #[derive(Debug, Subcommand)]
 pub enum ActionsCommand {
     /// List the configured actions with their modes and limits
     #[command(
-        after_help = "Examples:\n  bellwether actions list\n  bellwether actions list --resource endpoint:shop"
+        after_help = "Examples:\n  bellwether action list\n  bellwether action list --resource endpoint:shop"
     )]
     List {
         /// Only actions that apply to this resource
@@ -36,29 +36,29 @@ pub enum ActionsCommand {
     },
     /// Run an action, and wait until each run has finished or awaits approval
     #[command(after_help = "Examples:\n  \
-        bellwether actions run restart-shop endpoint:shop --dry-run\n  \
-        bellwether actions run restart-shop -l team=shop --comment 'memory leak'\n\n\
+        bellwether action run restart-shop endpoint:shop --dry-run\n  \
+        bellwether action run restart-shop -l team=shop --comment 'memory leak'\n\n\
         Exits 1 unless every run succeeds, is a dry run or awaits approval. Interrupting the command cancels nothing.")]
     Run(StartArgs),
     /// Approve runs that another person, an alert or a schedule requested
-    #[command(after_help = "Example:\n  bellwether actions approve 12 13")]
+    #[command(after_help = "Example:\n  bellwether action approve 12 13")]
     Approve(DecisionArgs),
     /// Reject runs whose calls have not begun
     #[command(
-        after_help = "Example:\n  bellwether actions reject 12 --comment 'not during the sale'"
+        after_help = "Example:\n  bellwether action reject 12 --comment 'not during the sale'"
     )]
     Reject(DecisionArgs),
     /// List runs, newest first, or show one with its output
     #[command(after_help = "Examples:\n  \
-        bellwether actions history --state awaiting_approval\n  \
-        bellwether actions history --action restart-shop --resource endpoint:shop\n  \
-        bellwether actions history 12")]
+        bellwether action history --state awaiting_approval\n  \
+        bellwether action history --action restart-shop --resource endpoint:shop\n  \
+        bellwether action history 12")]
     History(HistoryArgs),
     /// Stop all actions in the cluster; a call that was already sent is not undone
-    #[command(after_help = "Example:\n  bellwether actions stop --comment 'network outage'")]
+    #[command(after_help = "Example:\n  bellwether action stop --comment 'network outage'")]
     Stop(Author),
     /// Allow actions again after `stop`; needs the admin role
-    #[command(after_help = "Example:\n  bellwether actions resume")]
+    #[command(after_help = "Example:\n  bellwether action resume")]
     Resume(Author),
 }
 
@@ -94,7 +94,7 @@ impl Author {
     }
 }
 
-/// `bellwether actions run`.
+/// `bellwether action run`.
 #[derive(Debug, Args)]
 pub struct StartArgs {
     /// Name of the action
@@ -115,7 +115,7 @@ pub struct StartArgs {
     pub(super) author: Author,
 }
 
-/// `bellwether actions approve` and `reject`.
+/// `bellwether action approve` and `reject`.
 #[derive(Debug, Args)]
 pub struct DecisionArgs {
     /// Run numbers
@@ -125,7 +125,7 @@ pub struct DecisionArgs {
     pub(super) author: Author,
 }
 
-/// `bellwether actions history`.
+/// `bellwether action history`.
 #[derive(Debug, Args)]
 pub struct HistoryArgs {
     /// Run number [default: list the latest runs]

@@ -8,6 +8,7 @@ use crate::{
     rows::or_dash,
     table::TableView,
     text::{age, ellipsize, now, printable, sanitize_output},
+    time::local,
 };
 
 /// The maximum length of a result in a table. An error may contain a command's complete output.
@@ -42,7 +43,7 @@ pub(super) fn actions(all: &[ActionView]) -> TableView {
 pub(super) fn stopped(ActionStopView { by, at, comment }: &ActionStopView) -> String {
     let reason = if comment.is_empty() { String::new() } else { format!(" ({comment})") };
     printable(&format!(
-        "all actions were stopped by {by} at {at}{reason}; see `bellwether actions resume`"
+        "all actions were stopped by {by} at {at}{reason}; see `bellwether action resume`"
     ))
 }
 
@@ -81,10 +82,10 @@ pub(super) fn details(all: &[ActionRunView]) -> String {
 }
 
 fn describe(run: &ActionRunView) -> String {
-    let requested = format!("{} by {}", run.requested_at, run.requested_by);
+    let requested = format!("{} by {}", local(run.requested_at), run.requested_by);
     let incident = run.incident.map(|number| number.to_string());
-    let [expires, started, finished] = [run.expires_at, run.started_at, run.finished_at]
-        .map(|time| time.map(|time| time.to_string()));
+    let [expires, started, finished] =
+        [run.expires_at, run.started_at, run.finished_at].map(|time| time.map(local));
     // The detail often repeats the plan or the output.
     let is_repeated = run.plan.as_ref() == Some(&run.detail)
         || model::outcome::sanitize(&run.output) == run.detail;

@@ -1,4 +1,4 @@
-//! `bellwether actions run`.
+//! `bellwether action run`.
 //!
 //! Invariant: all attempts of the request have the same idempotency key, so a retry starts no second run.
 
@@ -33,7 +33,7 @@ pub(super) async fn run(
     if !args.no_wait {
         for run in json.get_mut("items").and_then(Value::as_array_mut).into_iter().flatten() {
             wait(run, client).await.inspect_err(|_| {
-                note("the request was accepted, so do not repeat it; see `bellwether actions history`");
+                note("the request was accepted, so do not repeat it; see `bellwether action history`");
             })?;
         }
     }
@@ -41,10 +41,7 @@ pub(super) async fn run(
     output.show(&json, |_| format::ids(&items), |_| format::details(&items))?;
     let pending = format::ids(items.iter().filter(|run| run.state == AWAITING_APPROVAL));
     if !pending.is_empty() {
-        note(&format!(
-            "another person must run `bellwether actions approve {}`",
-            pending.join(" ")
-        ));
+        note(&format!("another person must run `bellwether action approve {}`", pending.join(" ")));
     }
     if !args.dry_run && items.iter().any(|run| run.state == "dry_run") {
         note("nothing was changed; to allow changes, set the action's `mode` to approve or auto");
@@ -66,7 +63,7 @@ async fn request(args: &StartArgs, client: &Client) -> Result<Value, CliError> {
     let response =
         retry(START_RETRY_TIMEOUT, async || client.create_once(&path, &body, &key).await).await;
     if response.as_ref().is_err_and(is_transient) {
-        note("check `bellwether actions history` before you retry, in case the request arrived");
+        note("check `bellwether action history` before you retry, in case the request arrived");
     }
     response
 }

@@ -9,13 +9,14 @@ use reqwest::Url;
 use serde_json::{Value, json};
 
 use crate::{
-    args::Format,
+    args::{Format, label},
     client::{Client, Query, SOCKET, is_loopback},
     error::CliError,
     output::{Output, note},
     rows::{decode, names},
     table::TableView,
     text::printable,
+    time::local,
 };
 
 const TOKENS: [&str; 3] = ["api", "v1", "agent-tokens"];
@@ -25,7 +26,7 @@ const TOKENS: [&str; 3] = ["api", "v1", "agent-tokens"];
 pub enum AgentTokenCommand {
     /// Create a token and print the command that enrols a host
     #[command(
-        after_help = "Examples:\n  bellwether agent token create\n  bellwether agent token create --uses 50 --expires-in 1d --label site=berlin"
+        after_help = "Examples:\n  bellwether agent token create\n  bellwether agent token create --uses 50 --expires-in 1d -l site=berlin"
     )]
     Create {
         /// Number of agents that may enrol with the token
@@ -35,24 +36,22 @@ pub enum AgentTokenCommand {
         #[arg(long, value_name = "DURATION", default_value = "1h")]
         expires_in: Millis,
         /// Label for the resources agent:NAME and host:NAME; can be repeated
-        #[arg(long = "label", value_name = "KEY=VALUE", value_parser = label)]
+        #[arg(short, long = "label", value_name = "KEY=VALUE", value_parser = label)]
         labels: Vec<(String, String)>,
     },
     /// List the tokens that have not expired, without their secrets
     #[command(after_help = "Example:\n  bellwether agent token list")]
     List,
     /// Revoke a token; the agents that it has admitted stay enrolled
-    #[command(after_help = "Example:\n  bellwether agent token revoke 3f9a1c0b2d4e5f60")]
-    Revoke {
+    #[command(
+        alias = "revoke",
+        after_help = "Example:\n  bellwether agent token delete 3f9a1c0b2d4e5f60"
+    )]
+    Delete {
         /// Token ID from `agent token list`
         #[arg(value_name = "ID")]
         id: String,
     },
-}
-
-fn label(text: &str) -> Result<(String, String), &'static str> {
-    let (key, value) = text.split_once('=').ok_or("expected KEY=VALUE, such as site=berlin")?;
-    Ok((key.to_owned(), value.to_owned()))
 }
 
 pub(super) async fn run(
@@ -72,7 +71,7 @@ pub(super) async fn run(
             let tokens: Vec<AgentTokenView> = decode(&json)?;
             output.show_table(&json, names(&tokens, |token| &token.id), &table(&tokens))
         }
-        AgentTokenCommand::Revoke { id } => {
+        AgentTokenCommand::Delete { id } => {
             client.delete(&TOKENS, &[id]).await?;
             note(&format!("{} is revoked", printable(id)));
             Ok(())
@@ -93,7 +92,10 @@ fn show_created(mut json: Value, client: &Client, output: &Output) -> Result<(),
     output.show(&json, |_| vec![token.clone()], |_| format!("{command}\n"))?;
     if output.format == Format::Table {
         let hosts = if uses == 1 { "one host".to_owned() } else { format!("up to {uses} hosts") };
-        note(&format!("Run this on {hosts} before {expires_at}. It cannot be displayed again."));
+        note(&format!(
+            "Run this on {hosts} before {}. It cannot be displayed again.",
+            local(expires_at)
+        ));
     }
     if is_local(&server) {
         note(&format!(
@@ -134,7 +136,7 @@ fn table(tokens: &[AgentTokenView]) -> TableView {
         table.row([
             &token.id,
             &format!("{}/{}", token.used, token.uses),
-            &token.expires_at.to_string(),
+            &local(token.expires_at),
             &labels.collect::<Vec<_>>().join(","),
         ]);
     }

@@ -1,5 +1,6 @@
-//! `bellwether incidents`.
+//! `bellwether incident`.
 
+mod find;
 pub(super) mod statistics;
 
 use std::collections::BTreeMap;
@@ -11,17 +12,21 @@ use serde_json::{Value, json};
 
 use super::{lines, print_list};
 use crate::{
+    args::label,
     client::Client,
     error::{CliError, Verdict},
     output::Output,
     rows::decode,
+    short_names::display,
     table::TableView,
     text::{age_of, now, printable_lines},
+    time::local,
 };
+pub(super) use find::Filter;
 
 const PATH: [&str; 3] = ["api", "v1", "incidents"];
 
-/// The subcommands of `incidents`.
+/// The subcommands of `incident`.
 #[derive(Debug, Clone, Subcommand)]
 pub enum IncidentsCommand {
     /// List the latest incidents
@@ -33,6 +38,8 @@ pub enum IncidentsCommand {
         /// Maximum number of incidents [default: 30]
         #[arg(long, value_parser = clap::value_parser!(u16).range(1..=1_000))]
         limit: Option<u16>,
+        #[command(flatten)]
+        filter: Filter,
     },
     /// Show response times, pages and the noisiest causes of a month, per team
     Stats(statistics::StatisticsArgs),
@@ -45,25 +52,28 @@ pub enum IncidentsCommand {
 #[derive(Debug, Clone, Subcommand)]
 pub enum IncidentCommand {
     /// Show an incident's timeline, notes, impact, runbook and earlier incidents with the same cause
-    #[command(after_help = "Example:\n  bellwether incidents show 12")]
-    Show {
-        /// Incident number
-        id: u64,
+    #[command(alias = "show", after_help = "Example:\n  bellwether incident get 12")]
+    Get {
+        /// Incident number, or the name of its resource or alert
+        #[arg(value_name = "INCIDENT")]
+        id: String,
     },
     /// Print an incident report in Markdown
-    #[command(after_help = "Example:\n  bellwether incidents report 12 > incident-12.md")]
+    #[command(after_help = "Example:\n  bellwether incident report 12 > incident-12.md")]
     Report {
-        /// Incident number
-        id: u64,
+        /// Incident number, or the name of its resource or alert
+        #[arg(value_name = "INCIDENT")]
+        id: String,
     },
     /// Acknowledge an incident, which stops repeat notifications and escalation
     #[command(
         visible_alias = "acknowledge",
-        after_help = "Example:\n  bellwether incidents ack 12 --for 2h --comment 'replacing the disk'"
+        after_help = "Example:\n  bellwether incident ack shop --for 2h --comment 'replacing the disk'"
     )]
     Ack {
-        /// Incident number
-        id: u64,
+        /// Incident number, or the name of its resource or alert
+        #[arg(value_name = "INCIDENT")]
+        id: String,
         /// Comment for the timeline
         #[arg(long, value_name = "TEXT")]
         comment: Option<String>,
@@ -75,18 +85,20 @@ pub enum IncidentCommand {
         by: Option<String>,
     },
     /// Unacknowledge an incident and notify its receivers again
-    #[command(after_help = "Example:\n  bellwether incidents release 12")]
+    #[command(after_help = "Example:\n  bellwether incident release 12")]
     Release {
-        /// Incident number
-        id: u64,
+        /// Incident number, or the name of its resource or alert
+        #[arg(value_name = "INCIDENT")]
+        id: String,
     },
     /// Add a note to an incident, also after it has ended
     #[command(
-        after_help = "Example:\n  bellwether incidents note 12 'alert on disk growth' --follow-up"
+        after_help = "Example:\n  bellwether incident note 12 'alert on disk growth' --follow-up"
     )]
     Note {
-        /// Incident number
-        id: u64,
+        /// Incident number, or the name of its resource or alert
+        #[arg(value_name = "INCIDENT")]
+        id: String,
         /// Text of the note
         text: String,
         /// List the note under the follow-ups of the report
@@ -97,10 +109,11 @@ pub enum IncidentCommand {
         by: Option<String>,
     },
     /// Set the person who is responsible for an incident
-    #[command(after_help = "Example:\n  bellwether incidents assign 12 ann")]
+    #[command(after_help = "Example:\n  bellwether incident assign 12 ann")]
     Assign {
-        /// Incident number
-        id: u64,
+        /// Incident number, or the name of its resource or alert
+        #[arg(value_name = "INCIDENT")]
+        id: String,
         /// Name of the assignee
         #[arg(required_unless_present = "nobody")]
         name: Option<String>,
@@ -112,8 +125,11 @@ pub enum IncidentCommand {
         by: Option<String>,
     },
     /// Open an incident by hand, which notifies like an alert until it is closed
-    #[command(after_help = "Example:\n  bellwether incidents open 'Checkout fails' -l team=shop")]
-    Open {
+    #[command(
+        alias = "open",
+        after_help = "Example:\n  bellwether incident create 'Checkout fails' -l team=shop"
+    )]
+    Create {
         /// The problem in one line
         title: String,
         /// Label that selects the routes; can be repeated
@@ -127,10 +143,11 @@ pub enum IncidentCommand {
         by: Option<String>,
     },
     /// Close an incident that was opened by hand
-    #[command(after_help = "Example:\n  bellwether incidents close 12 --comment 'rolled back'")]
+    #[command(after_help = "Example:\n  bellwether incident close 12 --comment 'rolled back'")]
     Close {
-        /// Incident number
-        id: u64,
+        /// Incident number, or the name of its resource or alert
+        #[arg(value_name = "INCIDENT")]
+        id: String,
         /// Comment for the timeline
         #[arg(long, value_name = "TEXT")]
         comment: Option<String>,
@@ -144,11 +161,6 @@ fn non_empty(text: Option<&str>) -> Option<&str> {
     text.filter(|text| !text.is_empty())
 }
 
-fn label(text: &str) -> Result<(String, String), &'static str> {
-    let (key, value) = text.split_once('=').ok_or("expected KEY=VALUE, such as team=shop")?;
-    Ok((key.to_owned(), value.to_owned()))
-}
-
 fn incident_duration(incident: &IncidentView) -> String {
     let ended = incident.ended_at.as_deref().and_then(WallTime::parse_rfc3339);
     age_of(&incident.started_at, ended.unwrap_or_else(now))
@@ -157,13 +169,11 @@ fn incident_duration(incident: &IncidentView) -> String {
 pub(super) async fn list(
     open: bool,
     limit: u16,
+    filter: &Filter,
     client: &Client,
     output: &Output,
 ) -> Result<Verdict, CliError> {
-    let all = client
-        .get(&PATH, &[], &vec![("open", open.to_string()), ("limit", limit.to_string())])
-        .await?
-        .body;
+    let all = filter.fetch(open, limit, client).await?;
     let mut table =
         TableView::new(&["ID", "STATE", "SEVERITY", "AGE", "LASTED", "ACKNOWLEDGED BY", "TITLE"]);
     let incidents: Vec<IncidentView> = decode(&all)?;
@@ -191,21 +201,25 @@ pub(super) async fn run(
     client: &Client,
     output: &Output,
 ) -> Result<Verdict, CliError> {
-    let change = async |id: &u64, body: Option<&Value>| {
-        client.write(&[&PATH[..], &[&id.to_string()]].concat(), "acknowledgement", body).await
+    let write = async |id: &str, part: &str, body: Option<&Value>| {
+        let number = find::number(id, client).await?;
+        client.write(&[&PATH[..], &[number.as_str()]].concat(), part, body).await
     };
-    let post = async |id: &u64, name: &str, body: &Value| {
-        client.create(&[&PATH[..], &[id.to_string().as_str(), name]].concat(), body).await
+    let post = async |id: &str, part: &str, body: &Value| {
+        let number = find::number(id, client).await?;
+        client.create(&[&PATH[..], &[number.as_str(), part]].concat(), body).await
     };
     let response = match command {
-        IncidentCommand::Show { id } => client.get(&PATH, &[&id.to_string()], &Vec::new()).await?,
-        IncidentCommand::Release { id } => change(id, None).await?,
+        IncidentCommand::Get { id } => {
+            client.get(&PATH, &[&find::number(id, client).await?], &Vec::new()).await?
+        }
+        IncidentCommand::Release { id } => write(id, "acknowledgement", None).await?,
         IncidentCommand::Ack { id, comment, lasts, by } => {
             let seconds = lasts.map(|lasts| lasts.0.div_ceil(1_000));
             let comment = non_empty(comment.as_deref());
             let body =
                 json!({"by": non_empty(by.as_deref()), "comment": comment, "for_seconds": seconds});
-            change(id, Some(&body)).await?
+            write(id, "acknowledgement", Some(&body)).await?
         }
         IncidentCommand::Note { id, text, follow_up, by } => {
             let body =
@@ -214,10 +228,9 @@ pub(super) async fn run(
         }
         IncidentCommand::Assign { id, name, by, .. } => {
             let body = json!({"by": non_empty(by.as_deref()), "assignee": name});
-            let id = id.to_string();
-            client.write(&[&PATH[..], &[id.as_str()]].concat(), "assignee", Some(&body)).await?
+            write(id, "assignee", Some(&body)).await?
         }
-        IncidentCommand::Open { title, labels, severity, by } => {
+        IncidentCommand::Create { title, labels, severity, by } => {
             let labels: BTreeMap<_, _> = labels.iter().cloned().collect();
             let body = json!({"by": non_empty(by.as_deref()), "title": title, "severity": severity, "labels": labels});
             client.create(&PATH, &body).await?
@@ -228,8 +241,9 @@ pub(super) async fn run(
             post(id, "close", &body).await?
         }
         IncidentCommand::Report { id } => {
+            let number = find::number(id, client).await?;
             let report = client
-                .text(&[&PATH[..], &[&id.to_string(), "report"]].concat(), &Vec::new())
+                .text(&[&PATH[..], &[number.as_str(), "report"]].concat(), &Vec::new())
                 .await?;
             return output.print(&printable_lines(&report)).map(|()| Verdict::Good);
         }
@@ -250,13 +264,15 @@ fn format_incident(incident: &IncidentView) -> String {
     };
     let notified = Some(incident.notified.join(", ")).filter(|all| !all.is_empty());
     let earlier: Vec<String> = incident.similar.iter().map(ToString::to_string).collect();
+    let affected: Vec<&str> =
+        incident.affected.iter().map(|id| display(&incident.names, id)).collect();
     let facts = [
         ("State", format!("{}, for {}", incident.state, incident_duration(incident))),
         ("Acknowledged by", incident.acknowledged_by.clone().unwrap_or_default()),
         ("Assignee", incident.assignee.clone().unwrap_or_default()),
-        ("Cause", incident.cause.clone()),
+        ("Cause", display(&incident.names, &incident.cause).to_owned()),
         ("Other team", incident.outside_cause.clone().unwrap_or_default()),
-        ("Affected", incident.affected.join(", ") + &more),
+        ("Affected", affected.join(", ") + &more),
         ("Notified", notified.unwrap_or_else(|| "none".to_owned())),
         ("Reason", incident.not_notified.clone().unwrap_or_default()),
         ("Runbook", incident.runbook.clone().unwrap_or_default()),
@@ -278,7 +294,7 @@ fn notes(incident: &IncidentView) -> Vec<String> {
     let mut all = Vec::new();
     for note in &incident.notes {
         let kind = if note.follow_up { "Follow-up" } else { "Note" };
-        all.extend([String::new(), format!("{kind} by {} at {:.19}Z:", note.by, note.at)]);
+        all.extend([String::new(), format!("{kind} by {} at {}:", note.by, local(&note.at))]);
         all.extend(note.text.lines().map(|line| format!("  {line}")));
     }
     all
@@ -288,6 +304,6 @@ pub(super) fn timeline(incident: &IncidentView) -> impl Iterator<Item = String> 
     incident.timeline.iter().map(|moment| {
         let times =
             if moment.times == 1 { String::new() } else { format!(" ({} times)", moment.times) };
-        format!("  {:.19}Z  {}{times}", moment.at, moment.text)
+        format!("  {}  {}{times}", local(&moment.at), moment.text)
     })
 }

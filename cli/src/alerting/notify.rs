@@ -1,45 +1,102 @@
-//! `bellwether notify`: adds, lists, tests and deletes receivers.
+//! `bellwether receiver`: the verbs and arguments that only receivers have.
 
 mod add;
 
+use alerts::Matchers;
 use api_types::receivers::{ReceiverTestView, ReceiversView};
-use clap::Subcommand;
+use clap::{Args, Subcommand};
 use reqwest::Method;
-use serde_json::Value;
+use serde_json::{Value, json};
+use series::{RESOURCE_LABELS, label_name};
 
-use super::{lines, print_list};
+use super::{lines, matcher_texts, print_list};
 use crate::{
+    args::matchers,
     client::{Client, Query},
     error::{CliError, Verdict},
+    objects::{
+        self, CommonVerb, NameArgs, Verb,
+        edit::{EditArgs, edit},
+        kind::RECEIVER,
+        settings::Assignment,
+    },
     output::{Output, note},
     rows::{decode, items, names, or_dash},
+    short_names,
     table::TableView,
     text::{age, now, printable},
 };
 
 const PATH: [&str; 3] = ["api", "v1", "receivers"];
-const ADD: &str = "run `bellwether notify add NAME URL`";
+const ADD: &str = "run `bellwether receiver create NAME URL`";
+/// The labels of a health alert that are neither labels of its resource nor among [`RESOURCE_LABELS`].
+const ALERT_LABELS: [&str; 4] = ["alertname", "severity", "instance", "region"];
 
-/// `bellwether notify`.
+/// `bellwether receiver`.
 #[derive(Debug, Clone, Subcommand)]
-pub enum NotifyCommand {
-    /// Add a receiver, which is notified of every incident
-    Add(add::AddArgs),
-    /// List the receivers and the outcome of their latest notifications
-    #[command(after_help = "Example:\n  bellwether notify list")]
-    List,
+pub enum ReceiverCommand {
+    #[command(flatten)]
+    Verb(Verb<add::AddArgs, EditReceiverArgs>),
     /// Send a test message; exits 1 if it is not delivered
-    #[command(after_help = "Example:\n  bellwether notify test ops")]
+    #[command(after_help = "Example:\n  bellwether receiver test ops")]
     Test {
         /// A receiver, or a schedule to test the receiver on call
         receiver: String,
     },
-    /// Delete a receiver that was added with `notify add` or on the dashboard
-    #[command(after_help = "Example:\n  bellwether notify delete ops")]
-    Delete {
-        /// Receiver name
-        receiver: String,
-    },
+}
+
+/// `bellwether receiver edit`.
+#[derive(Debug, Clone, Args)]
+#[command(
+    after_help = "Examples:\n  bellwether receiver edit ops\n  bellwether receiver edit ops -l team=shop\n\nAn integration that you leave unchanged keeps its URL and keys."
+)]
+pub struct EditReceiverArgs {
+    #[command(flatten)]
+    edit: EditArgs,
+    /// Notify it only of alerts with these labels; an empty selector stands for all alerts
+    #[arg(short = 'l', long, value_name = "SELECTOR", value_parser = matchers, conflicts_with = "file")]
+    selector: Vec<Matchers>,
+}
+
+/// `bellwether notify`, the former name of `receiver`.
+#[derive(Debug, Clone, Subcommand)]
+pub enum NotifyCommand {
+    /// Former name of `receiver create`
+    Add(add::AddArgs),
+    /// Former name of `receiver list`
+    List,
+    /// Former name of `receiver test`
+    Test(NameArgs),
+    /// Former name of `receiver delete`
+    Delete(NameArgs),
+}
+
+pub(crate) async fn run_receiver(
+    command: &ReceiverCommand,
+    client: &Client,
+    output: &Output,
+) -> Result<Verdict, CliError> {
+    let verb = match command {
+        ReceiverCommand::Test { receiver } => return test(receiver, client, output).await,
+        ReceiverCommand::Verb(verb) => verb,
+    };
+    match verb {
+        Verb::Create(args) => add::run(args, client, output).await,
+        Verb::Edit(EditReceiverArgs { edit: args, selector }) => {
+            let mut args = args.clone();
+            if !selector.is_empty() {
+                args.set.push(Assignment::new("matchers", &json!(matcher_texts(selector))));
+            }
+            edit(&RECEIVER, &args, client, output).await
+        }
+        Verb::Delete(args) => {
+            let verdict = objects::delete(&RECEIVER, &args.name, client, output).await?;
+            warn_if_no_one_is_notified(client).await;
+            Ok(verdict)
+        }
+        Verb::Common(CommonVerb::List) => list(client, output).await,
+        Verb::Common(verb) => objects::run_common(&RECEIVER, verb, client, output).await,
+    }
 }
 
 pub(super) async fn run(
@@ -50,8 +107,8 @@ pub(super) async fn run(
     match command {
         NotifyCommand::Add(args) => add::run(args, client, output).await,
         NotifyCommand::List => list(client, output).await,
-        NotifyCommand::Test { receiver } => test(receiver, client, output).await,
-        NotifyCommand::Delete { receiver } => {
+        NotifyCommand::Test(args) => test(&args.name, client, output).await,
+        NotifyCommand::Delete(NameArgs { name: receiver }) => {
             client.delete(&PATH, &[receiver]).await?;
             note(&format!("Deleted the receiver {}.", printable(receiver)));
             warn_if_no_one_is_notified(client).await;
@@ -69,10 +126,36 @@ pub(crate) async fn warn_if_no_one_is_notified(client: &Client) {
     }
 }
 
+/// Warns if no resource has the labels that a receiver selects, which is usually a typo. Errors are ignored, because
+/// the receiver is saved.
+pub(crate) async fn warn_if_nothing_matches(texts: &[String], client: &Client) {
+    let parsed = texts.iter().filter_map(|text| text.parse::<Matchers>().ok());
+    let mut wanted = Matchers(parsed.flat_map(|matchers| matchers.0).collect());
+    wanted.0.retain(|one| {
+        !ALERT_LABELS.contains(&&*one.name) && !RESOURCE_LABELS.contains(&&*one.name)
+    });
+    if wanted.0.is_empty() {
+        return;
+    }
+    let Ok(rows) = short_names::select(None, "labels", client).await else { return };
+    let is_match = |row: &Value| {
+        let labels = row["labels"].as_object().into_iter().flatten();
+        let labels =
+            labels.filter_map(|(key, value)| Some((label_name(key), value.as_str()?.to_owned())));
+        wanted.matches(&labels.collect())
+    };
+    if !rows.iter().any(is_match) {
+        note(&printable(&format!(
+            "warning: no resource has the labels {wanted}, so this receiver gets only alerts that have them from a \
+             rule or metric; check their spelling"
+        )));
+    }
+}
+
 async fn list(client: &Client, output: &Output) -> Result<Verdict, CliError> {
     let json = client.get(&PATH, &[], &Query::new()).await?.body;
     let ReceiversView { items, .. } = decode(&json)?;
-    let mut table = TableView::new(&["RECEIVER", "KIND", "ALERTS", "LAST SENT", "ERROR"]);
+    let mut table = TableView::new(&["RECEIVER", "KIND", "ALERTS", "LAST SENT", "OWNER", "ERROR"]);
     for one in &items {
         let alerts = match one.version {
             _ if !one.routed => "none (no route)".to_owned(),
@@ -86,6 +169,7 @@ async fn list(client: &Client, output: &Output) -> Result<Verdict, CliError> {
             &one.kinds.join(","),
             &alerts,
             &sent,
+            one.declared_in.as_ref().unwrap_or(&one.managed_by),
             &or_dash(one.last_error.clone()),
         ]);
     }

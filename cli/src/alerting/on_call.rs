@@ -1,4 +1,4 @@
-//! `bellwether on-call`.
+//! `bellwether schedule`: the verbs for shifts and overrides.
 
 use api_types::{
     alerting::ShiftView,
@@ -12,20 +12,74 @@ use super::print_list;
 use crate::{
     client::{Client, query_of},
     error::{CliError, Verdict},
+    objects::{self, Verb, kind::SCHEDULE},
     output::{Output, note},
     rows::{dash, decode, names},
     table::TableView,
     text::{counted, now, printable},
+    time::local,
 };
 
 const PATH: [&str; 3] = ["api", "v1", "schedules"];
 const NO_ONE: &str = "(no one)";
 
-/// The subcommands of `on-call`.
+/// `bellwether schedule`.
+#[derive(Debug, Clone, Subcommand)]
+pub enum ScheduleCommand {
+    #[command(flatten)]
+    Verb(Verb),
+    /// Show who is on call now
+    #[command(after_help = "Example:\n  bellwether schedule on-call")]
+    OnCall,
+    /// Create, list and delete overrides of shifts
+    #[command(subcommand, alias = "overrides")]
+    Override(OverrideCommand),
+    #[command(flatten)]
+    Shifts(ShiftsCommand),
+}
+
+/// `bellwether schedule override`.
+#[derive(Debug, Clone, Subcommand)]
+pub enum OverrideCommand {
+    /// List the overrides of a schedule that have not ended
+    #[command(after_help = "Example:\n  bellwether schedule override list duty")]
+    List {
+        /// Name of the schedule
+        schedule: String,
+    },
+    /// Put another receiver on call for a period
+    #[command(
+        after_help = "Examples:\n  bellwether schedule override create duty bob --for 8h\n  bellwether schedule override create duty bob --starts '2027-01-09 09:00' --until '2027-01-11 09:00'"
+    )]
+    Create(OverrideArgs),
+    /// Cancel an override
+    #[command(after_help = "Example:\n  bellwether schedule override delete duty 3f9c01ab77e2")]
+    Delete {
+        /// Name of the schedule
+        schedule: String,
+        /// ID of the override
+        id: String,
+    },
+}
+
+/// `bellwether on-call`, the former name of these verbs.
 #[derive(Debug, Clone, Subcommand)]
 pub enum OnCallCommand {
+    /// Former name of `schedule override create`
+    Override(OverrideArgs),
+    /// Former name of `schedule override list`
+    Overrides { schedule: String },
+    /// Former name of `schedule override delete`
+    Cancel { schedule: String, id: String },
+    #[command(flatten)]
+    Shifts(ShiftsCommand),
+}
+
+/// The verbs that show the shifts of one schedule.
+#[derive(Debug, Clone, Subcommand)]
+pub enum ShiftsCommand {
     /// List the coming shifts of a schedule, and its uncovered hours
-    #[command(after_help = "Example:\n  bellwether on-call shifts duty --days 30")]
+    #[command(after_help = "Example:\n  bellwether schedule shifts duty --days 30")]
     Shifts {
         /// Name of the schedule
         schedule: String,
@@ -33,27 +87,8 @@ pub enum OnCallCommand {
         #[arg(long, default_value_t = 14, value_parser = clap::value_parser!(u16).range(1..=366))]
         days: u16,
     },
-    /// Put another receiver on call for a period
-    #[command(
-        after_help = "Examples:\n  bellwether on-call override duty bob --for 8h\n  bellwether on-call override duty bob --starts '2027-01-09 09:00' --until '2027-01-11 09:00'"
-    )]
-    Override(OverrideArgs),
-    /// List the overrides of a schedule that have not ended
-    #[command(after_help = "Example:\n  bellwether on-call overrides duty")]
-    Overrides {
-        /// Name of the schedule
-        schedule: String,
-    },
-    /// Cancel an override
-    #[command(after_help = "Example:\n  bellwether on-call cancel duty 3f9c01ab77e2")]
-    Cancel {
-        /// Name of the schedule
-        schedule: String,
-        /// ID of the override
-        id: String,
-    },
     /// Print the URL of a schedule's calendar feed, which works without a token
-    #[command(after_help = "Example:\n  bellwether on-call calendar duty --receiver ann")]
+    #[command(after_help = "Example:\n  bellwether schedule calendar duty --receiver ann")]
     Calendar {
         /// Name of the schedule
         schedule: String,
@@ -63,7 +98,7 @@ pub enum OnCallCommand {
     },
 }
 
-/// `bellwether on-call override`.
+/// `bellwether schedule override create`.
 #[derive(Debug, Clone, Args)]
 #[command(group(ArgGroup::new("end").required(true)))]
 pub struct OverrideArgs {
@@ -87,19 +122,43 @@ pub(super) async fn run(
     client: &Client,
     output: &Output,
 ) -> Result<Verdict, CliError> {
+    let command = match command.cloned() {
+        None => ScheduleCommand::OnCall,
+        Some(OnCallCommand::Shifts(command)) => ScheduleCommand::Shifts(command),
+        Some(OnCallCommand::Override(args)) => {
+            ScheduleCommand::Override(OverrideCommand::Create(args))
+        }
+        Some(OnCallCommand::Overrides { schedule }) => {
+            ScheduleCommand::Override(OverrideCommand::List { schedule })
+        }
+        Some(OnCallCommand::Cancel { schedule, id }) => {
+            ScheduleCommand::Override(OverrideCommand::Delete { schedule, id })
+        }
+    };
+    run_schedule(&command, client, output).await
+}
+
+pub(crate) async fn run_schedule(
+    command: &ScheduleCommand,
+    client: &Client,
+    output: &Output,
+) -> Result<Verdict, CliError> {
     match command {
-        None => current(client, output).await,
-        Some(OnCallCommand::Shifts { schedule, days }) => {
+        ScheduleCommand::Verb(verb) => objects::run_verb(&SCHEDULE, verb, client, output).await,
+        ScheduleCommand::OnCall => current(client, output).await,
+        ScheduleCommand::Override(command) => match command {
+            OverrideCommand::List { schedule } => overrides(schedule, client, output).await,
+            OverrideCommand::Create(args) => add_override(args, client, output).await,
+            OverrideCommand::Delete { schedule, id } => {
+                client.delete(&PATH, &[schedule.as_str(), "overrides", id.as_str()]).await?;
+                note("Cancelled the override.");
+                Ok(Verdict::Good)
+            }
+        },
+        ScheduleCommand::Shifts(ShiftsCommand::Shifts { schedule, days }) => {
             shifts(schedule, *days, client, output).await
         }
-        Some(OnCallCommand::Override(args)) => add_override(args, client, output).await,
-        Some(OnCallCommand::Overrides { schedule }) => overrides(schedule, client, output).await,
-        Some(OnCallCommand::Cancel { schedule, id }) => {
-            client.delete(&PATH, &[schedule.as_str(), "overrides", id.as_str()]).await?;
-            note("Cancelled the override.");
-            Ok(Verdict::Good)
-        }
-        Some(OnCallCommand::Calendar { schedule, receiver }) => {
+        ScheduleCommand::Shifts(ShiftsCommand::Calendar { schedule, receiver }) => {
             calendar(schedule, receiver.as_deref(), client, output).await
         }
     }
@@ -117,7 +176,7 @@ async fn current(client: &Client, output: &Output) -> Result<Verdict, CliError> 
     print_list(
         &all,
         names(&shifts, |shift| &shift.receiver),
-        (&table, "No on-call schedule is configured; add one to alerts.schedules."),
+        (&table, "No on-call schedule is configured; see `bellwether schedule create --help`."),
         output,
     )
 }
@@ -128,14 +187,9 @@ fn warn_of_gaps(schedule: &str, gaps: &[UncoveredView], days: u16) {
         "warning: {schedule} has {} in the next {}, first from {} to {}",
         counted(gaps.len(), "uncovered period"),
         counted(days.into(), "day"),
-        seconds(&first.from),
-        seconds(&first.to)
+        local(&first.from),
+        local(&first.to)
     )));
-}
-
-/// Removes the milliseconds of a time in UTC.
-fn seconds(time: &str) -> String {
-    format!("{time:.19}Z")
 }
 
 async fn shifts(
@@ -150,7 +204,7 @@ async fn shifts(
     let mut table = TableView::new(&["FROM", "TO", "ON CALL", "OVERRIDE"]);
     for shift in &items {
         let receiver = shift.receiver.as_deref().unwrap_or(NO_ONE);
-        let (from, to) = (seconds(&shift.from), seconds(&shift.to));
+        let (from, to) = (local(&shift.from), local(&shift.to));
         table.row([from.as_str(), &to, receiver, if shift.is_override { "yes" } else { "-" }]);
     }
     let receivers = items.into_iter().filter_map(|shift| shift.receiver).collect();
@@ -178,8 +232,8 @@ async fn add_override(
     let line = printable(&format!(
         "{receiver} is on call for {} from {} to {} (override {id})",
         args.schedule,
-        seconds(&from),
-        seconds(&to)
+        local(&from),
+        local(&to)
     ));
     output.show(&body, |_| vec![id], |_| line + "\n")?;
     Ok(Verdict::Good)
@@ -190,7 +244,7 @@ async fn overrides(schedule: &str, client: &Client, output: &Output) -> Result<V
     let OverridesView { items } = decode(&body)?;
     let mut table = TableView::new(&["ID", "FROM", "TO", "ON CALL", "BY"]);
     for one in &items {
-        table.row([&one.id, &seconds(&one.from), &seconds(&one.to), &one.receiver, &dash(&one.by)]);
+        table.row([&one.id, &local(&one.from), &local(&one.to), &one.receiver, &dash(&one.by)]);
     }
     print_list(&body, names(&items, |one| &one.id), (&table, "There are no overrides."), output)
 }

@@ -1,7 +1,5 @@
 //! `bellwether silence`, on Alertmanager's API. The flags of `amtool silence` are accepted as aliases.
 
-use std::slice;
-
 use alerts::{Matchers, Silence, SilenceMatcher};
 use clap::{Args, Subcommand};
 use model::{Millis, ResourceId, WallTime};
@@ -9,10 +7,16 @@ use reqwest::StatusCode;
 use serde_json::{Value, json};
 use series::{Matcher, Operator};
 
-use super::print_list;
+use super::{matcher_texts, print_list};
 use crate::{
+    args::matchers,
     client::{Client, Query, RESOURCES},
     error::{CliError, Verdict},
+    objects::{
+        self,
+        edit::{EditPeriodArgs, edit},
+        kind,
+    },
     output::{Output, note},
     rows::{decode, items, names, text},
     short_names,
@@ -28,37 +32,54 @@ const SILENCE: [&str; 3] = ["api", "v2", "silence"];
 #[derive(Debug, Clone, Subcommand)]
 pub enum SilenceCommand {
     /// Mute the notifications of a resource, or of all alerts with matching labels
-    #[command(after_help = "Examples:\n  \
-        bellwether silence add shop\n  \
-        bellwether silence add team=shop severity=warning --for 2h --comment \"load test\"")]
-    Add(SilenceArgs),
+    #[command(
+        alias = "add",
+        after_help = "Examples:\n  \
+        bellwether silence create shop\n  \
+        bellwether silence create -l team=shop,severity=warning --for 2h --comment \"load test\""
+    )]
+    Create(SilenceArgs),
+    /// Print one silence as YAML
+    Get {
+        /// ID of the silence, or a unique prefix of it
+        #[arg(value_name = "SILENCE")]
+        id: String,
+    },
+    /// Extend or change a silence with flags, or in your editor
+    Edit(EditPeriodArgs),
     /// List active and pending silences
-    #[command(aliases = ["query", "ls"], after_help = "Example:\n  bellwether silence list team=shop")]
+    #[command(aliases = ["query", "ls"], after_help = "Example:\n  bellwether silence list -l team=shop")]
     List {
-        /// Only silences for this resource, or with these matchers
-        #[arg(value_name = "ID|MATCHER")]
+        /// Only silences for this resource
+        #[arg(value_name = "ID")]
         matchers: Vec<String>,
+        /// Only silences with these matchers
+        #[arg(short = 'l', long, value_name = "SELECTOR", value_parser = matchers)]
+        selector: Vec<Matchers>,
         /// Include expired silences
         #[arg(long)]
         expired: bool,
     },
     /// End silences now
-    #[command(aliases = ["end", "delete", "rm"], after_help = "Examples:\n  \
-        bellwether silence expire 3f9a1c0b\n  \
-        bellwether silence expire $(bellwether silence list shop -o name)")]
-    Expire {
+    #[command(aliases = ["end", "expire", "rm"], after_help = "Examples:\n  \
+        bellwether silence delete 3f9a1c0b\n  \
+        bellwether silence delete $(bellwether silence list shop -o name)")]
+    Delete {
         /// IDs of the silences, or unique prefixes of them
         #[arg(value_name = "SILENCE", required = true)]
         ids: Vec<String>,
     },
 }
 
-/// `bellwether silence add`.
+/// `bellwether silence create`.
 #[derive(Debug, Clone, Args)]
 pub struct SilenceArgs {
-    /// A resource ID or short name, or label matchers such as team=shop, which must all match
-    #[arg(value_name = "ID|MATCHER", required = true)]
+    /// ID or name of a resource
+    #[arg(value_name = "ID", required_unless_present = "selector")]
     matchers: Vec<String>,
+    /// Mute the alerts with these labels, such as team=shop or `team=~shop|web`; can be repeated
+    #[arg(short = 'l', long, value_name = "SELECTOR", value_parser = matchers)]
+    selector: Vec<Matchers>,
     /// Length of the silence
     #[arg(
         long = "for",
@@ -88,11 +109,21 @@ pub(super) async fn run(
     output: &Output,
 ) -> Result<Verdict, CliError> {
     match command {
-        SilenceCommand::Add(args) => add(args, client, output).await,
-        SilenceCommand::List { matchers, expired } => {
-            list(matchers, *expired, client, output).await
+        SilenceCommand::Create(args) => add(args, client, output).await,
+        SilenceCommand::Get { id } => {
+            let id = full_id(id, &known_ids(client).await?)?;
+            objects::get(&kind::SILENCE, &id, client, output).await
         }
-        SilenceCommand::Expire { ids } => expire(ids, client, output).await,
+        SilenceCommand::Edit(args) => {
+            let mut args = args.with_end_in("endsAt");
+            args.name = full_id(&args.name, &known_ids(client).await?)?;
+            edit(&kind::SILENCE, &args, client, output).await
+        }
+        SilenceCommand::List { matchers, selector, expired } => {
+            let words = [matchers.clone(), matcher_texts(selector)].concat();
+            list(&words, *expired, client, output).await
+        }
+        SilenceCommand::Delete { ids } => expire(ids, client, output).await,
     }
 }
 
@@ -100,11 +131,10 @@ pub(super) async fn run(
 async fn parse_matchers(words: &[String], client: &Client) -> Result<Matchers, CliError> {
     let mut all: Vec<Matcher> = Vec::new();
     for word in words {
-        let written = match ResourceId::new(word) {
-            Ok(id) if !word.contains(['=', '~']) => {
-                format!("resource_id={}", existing_resource(id, client).await?)
-            }
-            _ => word.clone(),
+        let written = if word.is_empty() || word.contains(['=', '~', '{']) {
+            word.clone()
+        } else {
+            format!("resource_id={}", existing_resource(word, client).await?)
         };
         all.extend(written.parse::<Matchers>().map_err(CliError::Usage)?.0);
     }
@@ -120,13 +150,13 @@ async fn parse_matchers(words: &[String], client: &Client) -> Result<Matchers, C
 }
 
 /// Rejects unknown resources, because a silence with a typo would mute nothing.
-async fn existing_resource(mut id: ResourceId, client: &Client) -> Result<ResourceId, CliError> {
-    short_names::resolve(slice::from_mut(&mut id), client).await?;
+async fn existing_resource(name: &str, client: &Client) -> Result<ResourceId, CliError> {
+    let id = short_names::id_of(name, client).await?;
     let response = client.get(&RESOURCES, &[id.as_str()], &Query::new()).await;
     match response {
         Err(CliError::Api(error)) if error.status == StatusCode::NOT_FOUND => {
             Err(CliError::Failed(format!(
-                "there is no resource `{id}`; see `bellwether get`, or write a matcher such as alertname={id}"
+                "there is no resource `{id}`; see `bellwether get`, or select alerts with -l alertname={id}"
             )))
         }
         response => response.map(|_| id),
@@ -155,7 +185,8 @@ async fn author(args: &SilenceArgs, client: &Client) -> Result<String, CliError>
 }
 
 async fn add(args: &SilenceArgs, client: &Client, output: &Output) -> Result<Verdict, CliError> {
-    let matchers = parse_matchers(&args.matchers, client).await?;
+    let words = [args.matchers.clone(), matcher_texts(&args.selector)].concat();
+    let matchers = parse_matchers(&words, client).await?;
     let ends = args.until.unwrap_or_else(|| args.starts.unwrap_or_else(now).plus(args.lasts));
     let mut silence = json!({
         "matchers": to_api(&matchers),
@@ -169,11 +200,13 @@ async fn add(args: &SilenceArgs, client: &Client, output: &Output) -> Result<Ver
     silence["id"] = json!(id);
     // The silence exists now, so the failure of a later request must not fail the command.
     let stored = client.get(&SILENCE, &[&id], &Query::new()).await;
-    let from = args.starts.map(|starts| format!(" from {starts}")).unwrap_or_default();
+    let from =
+        args.starts.map(|starts| format!(" from {}", time::local(starts))).unwrap_or_default();
+    let ends = time::local(ends);
     output.show(
         &stored.map_or(silence, |stored| stored.body),
         |_| vec![id.clone()],
-        |_| format!("Silenced {matchers}{from} until {ends}.\nTo end it: bellwether silence expire {id:.8}\n"),
+        |_| format!("Silenced {matchers}{from} until {ends}.\nTo end it: bellwether silence delete {id:.8}\n"),
     )?;
     let filter = vec![("filter", matchers.to_string())];
     if let Ok(firing) = client.get(&["api", "v2", "alerts"], &[], &filter).await {
@@ -229,8 +262,7 @@ async fn expire(
     client: &Client,
     output: &Output,
 ) -> Result<Verdict, CliError> {
-    let all = client.get(&SILENCES, &[], &Query::new()).await?.body;
-    let known = names(items(&all), |json| text(json, "id"));
+    let known = known_ids(client).await?;
     // Resolve every argument first, so that a typo expires nothing.
     let ids: Vec<String> =
         prefixes.iter().map(|prefix| full_id(prefix, &known)).collect::<Result<_, _>>()?;
@@ -245,6 +277,11 @@ async fn expire(
         |_| ids.iter().map(|id| format!("Silence {:.8} has expired.\n", printable(id))).collect(),
     )?;
     Ok(Verdict::Good)
+}
+
+async fn known_ids(client: &Client) -> Result<Vec<String>, CliError> {
+    let all = client.get(&SILENCES, &[], &Query::new()).await?.body;
+    Ok(names(items(&all), |json| text(json, "id")))
 }
 
 fn full_id(prefix: &str, known: &[String]) -> Result<String, CliError> {

@@ -9,7 +9,11 @@ use super::print_list;
 use crate::{
     client::Client,
     error::{CliError, Verdict},
-    objects::{self, ApplyArgs, STATUS_PAGE},
+    objects::{
+        self, CommonVerb, Verb,
+        edit::{self, CreateArgs, EditArgs},
+        kind::STATUS_PAGE,
+    },
     output::{Output, note},
     rows::{decode, format_scalar, items, names},
     table::TableView,
@@ -21,56 +25,79 @@ const PATH: [&str; 3] = ["api", "v1", "status-pages"];
 /// The subcommands of `status-page`.
 #[derive(Debug, Clone, Subcommand)]
 pub enum StatusPageCommand {
-    /// List the status pages and their public incidents
-    #[command(after_help = "Example:\n  bellwether status-page list")]
+    #[command(flatten)]
+    Verb(Verb<CreateArgs, EditArgs, DeleteArgs>),
+    /// Publish, update and delete the incidents of a page
+    #[command(subcommand, alias = "incidents")]
+    Incident(PublicIncidentCommand),
+    /// Former name of `status-page incident create`
+    #[command(hide = true)]
+    Post(PostArgs),
+    /// Former name of `status-page incident update`
+    #[command(hide = true)]
+    Update(PostUpdateArgs),
+}
+
+/// `bellwether status-page incident`.
+#[derive(Debug, Clone, Subcommand)]
+pub enum PublicIncidentCommand {
+    /// List the public incidents of all pages
+    #[command(after_help = "Example:\n  bellwether status-page incident list")]
     List,
-    /// Print the settings of a page as YAML, which `apply` accepts
-    #[command(after_help = "Example:\n  bellwether status-page get shop > shop.yaml")]
-    Get {
-        /// Name of the page
-        page: String,
-    },
-    /// Create or replace a page from a YAML or JSON file
-    #[command(after_help = "Example:\n  bellwether status-page apply -f shop.yaml")]
-    Apply(ApplyArgs),
     /// Publish an incident
-    #[command(
-        mut_arg("title", |title| title.required(true)),
-        after_help = "Example:\n  bellwether status-page post shop --title 'Payments fail' -m 'We are investigating.'"
-    )]
-    Post {
-        /// Name of the page
-        page: String,
-        #[command(flatten)]
-        update: UpdateArgs,
-    },
+    Create(PostArgs),
     /// Add an update to a public incident, or resolve it
-    #[command(
-        after_help = "Example:\n  bellwether status-page update shop 3f9c01ab --state resolved -m 'Payments work again.'"
-    )]
-    Update {
+    Update(PostUpdateArgs),
+    /// Delete a public incident with all its updates
+    #[command(after_help = "Example:\n  bellwether status-page incident delete shop 3f9c01ab")]
+    Delete {
         /// Name of the page
         page: String,
         /// ID of the incident
         id: String,
-        #[command(flatten)]
-        update: UpdateArgs,
     },
-    /// Delete a public incident with all its updates, or a page that the API owns
-    #[command(
-        after_help = "Examples:\n  bellwether status-page delete shop 3f9c01ab    one incident\n  bellwether status-page delete shop             the page"
-    )]
-    Delete {
-        /// Name of the page
-        page: String,
-        /// ID of the incident; without it, the page is deleted
-        id: Option<String>,
-    },
+}
+
+/// `bellwether status-page delete`.
+#[derive(Debug, Clone, Args)]
+pub struct DeleteArgs {
+    /// Name of the page
+    page: String,
+    /// The former spelling of `status-page incident delete`
+    #[arg(hide = true)]
+    id: Option<String>,
+}
+
+/// `bellwether status-page incident create`.
+#[derive(Debug, Clone, Args)]
+#[command(
+    mut_arg("title", |title| title.required(true)),
+    after_help = "Example:\n  bellwether status-page incident create shop --title 'Payments fail' -m 'We are investigating.'"
+)]
+pub struct PostArgs {
+    /// Name of the page
+    page: String,
+    #[command(flatten)]
+    update: UpdateArgs,
+}
+
+/// `bellwether status-page incident update`.
+#[derive(Debug, Clone, Args)]
+#[command(
+    after_help = "Example:\n  bellwether status-page incident update shop 3f9c01ab --state resolved -m 'Payments work again.'"
+)]
+pub struct PostUpdateArgs {
+    /// Name of the page
+    page: String,
+    /// ID of the incident
+    id: String,
+    #[command(flatten)]
+    update: UpdateArgs,
 }
 
 /// The fields of an update, which are also the request body.
 #[derive(Debug, Clone, Args, Serialize)]
-pub struct UpdateArgs {
+pub(crate) struct UpdateArgs {
     /// Public text of the update
     #[arg(short, long, value_name = "TEXT")]
     message: String,
@@ -90,33 +117,46 @@ pub struct UpdateArgs {
     components: Option<Vec<String>>,
 }
 
-pub(super) async fn run(
+pub(crate) async fn run(
     command: &StatusPageCommand,
     client: &Client,
     output: &Output,
 ) -> Result<Verdict, CliError> {
-    let (rest, update) = match command {
-        StatusPageCommand::List => return list(client, output).await,
-        StatusPageCommand::Get { page } => {
-            return objects::get(&STATUS_PAGE, page, client, output).await;
+    use StatusPageCommand as Page;
+    match command {
+        Page::Verb(Verb::Common(CommonVerb::List))
+        | Page::Incident(PublicIncidentCommand::List) => list(client, output).await,
+        Page::Verb(Verb::Common(verb)) => {
+            objects::run_common(&STATUS_PAGE, verb, client, output).await
         }
-        StatusPageCommand::Apply(args) => {
-            return objects::apply(&STATUS_PAGE, args, client, output).await;
+        Page::Verb(Verb::Create(args)) => edit::create(&STATUS_PAGE, args, client, output).await,
+        Page::Verb(Verb::Edit(args)) => edit::edit(&STATUS_PAGE, args, client, output).await,
+        Page::Verb(Verb::Delete(DeleteArgs { page, id: None })) => {
+            objects::delete(&STATUS_PAGE, page, client, output).await
         }
-        StatusPageCommand::Delete { page, id: None } => {
-            return objects::delete(&STATUS_PAGE, page, client, output).await;
-        }
-        StatusPageCommand::Delete { page, id: Some(id) } => {
+        Page::Incident(PublicIncidentCommand::Delete { page, id })
+        | Page::Verb(Verb::Delete(DeleteArgs { page, id: Some(id) })) => {
             client.delete(&PATH, &[page, "incidents", id]).await?;
             note("Deleted the incident.");
-            return Ok(Verdict::Good);
+            Ok(Verdict::Good)
         }
-        StatusPageCommand::Post { page, update } => (vec![page.as_str(), "incidents"], update),
-        StatusPageCommand::Update { page, id, update } => {
-            (vec![page.as_str(), "incidents", id, "updates"], update)
+        Page::Incident(PublicIncidentCommand::Create(args)) | Page::Post(args) => {
+            publish(&[&args.page, "incidents"], &args.update, client, output).await
         }
-    };
-    let body = client.create(&[&PATH[..], &rest[..]].concat(), &json!(update)).await?.body;
+        Page::Incident(PublicIncidentCommand::Update(args)) | Page::Update(args) => {
+            publish(&[&args.page, "incidents", &args.id, "updates"], &args.update, client, output)
+                .await
+        }
+    }
+}
+
+async fn publish(
+    rest: &[&str],
+    update: &UpdateArgs,
+    client: &Client,
+    output: &Output,
+) -> Result<Verdict, CliError> {
+    let body = client.create(&[&PATH[..], rest].concat(), &json!(update)).await?.body;
     let StatusIncidentView { id, state, title, .. } = decode(&body)?;
     let line = printable(&format!("Published incident {id} ({state}): {title}"));
     output.show(&body, |_| vec![id], |_| line + "\n")?;
@@ -139,6 +179,6 @@ async fn list(client: &Client, output: &Output) -> Result<Verdict, CliError> {
             table.row([&page.name, &one.id, &one.state, &one.impact, &owner, &one.title]);
         }
     }
-    let if_empty = "No status page is configured; see `bellwether explain status_pages`.";
+    let if_empty = "No status page is configured; see `bellwether status-page create --help`.";
     print_list(&all, names(&pages, |page| &page.name), (&table, if_empty), output)
 }

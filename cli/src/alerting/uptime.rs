@@ -1,4 +1,4 @@
-//! `bellwether uptime`.
+//! `bellwether report uptime`.
 
 use api_types::uptime::{SummaryView, TimelineView, UptimeView};
 use clap::Args;
@@ -11,12 +11,13 @@ use crate::{
     rows::{decode, names},
     table::TableView,
     text::{printable, printable_lines},
+    time::local,
 };
 
-/// `bellwether uptime`.
+/// `bellwether report uptime`.
 #[derive(Debug, Clone, Args)]
 #[command(
-    after_help = "Examples:\n  bellwether uptime                              30 days by resource type, with error budgets\n  bellwether uptime database:orders --since 7d   the health timeline of one resource\n  bellwether uptime --month 2027-01 --time-zone Europe/Berlin --report html > january.html"
+    after_help = "Examples:\n  bellwether report uptime                              30 days by resource type, with error budgets\n  bellwether report uptime database:orders --since 7d   the health timeline of one resource\n  bellwether report uptime --month 2027-01 --time-zone Europe/Berlin --report html > january.html"
 )]
 pub struct UptimeArgs {
     /// Show the timeline of this resource
@@ -45,11 +46,8 @@ pub struct UptimeArgs {
     report: Option<String>,
 }
 
-pub(super) async fn run(
-    args: &UptimeArgs,
-    client: &Client,
-    output: &Output,
-) -> Result<Verdict, CliError> {
+/// Prints the uptime of all resources, or the timeline of one.
+pub async fn run(args: &UptimeArgs, client: &Client, output: &Output) -> Result<Verdict, CliError> {
     let query = query_of([
         ("since", args.since.map(|since| since.to_string())),
         ("month", args.month.clone()),
@@ -129,7 +127,7 @@ fn timeline_tables(response: &TimelineView) -> Vec<TableView> {
     let mut table = TableView::new(&["FROM", "LASTED", "STATUS", "REASON"]);
     for row in &response.timeline {
         table.row([
-            &format!("{:.19}Z", row.from),
+            &local(&row.from),
             &span(row.duration_seconds),
             &row.health_status,
             &row.reason,

@@ -44,10 +44,22 @@ impl Client {
         change: impl FnOnce(&mut Value),
     ) -> Result<JsonResponse, CliError> {
         let mut resource = self.get(&RESOURCES, &[id], &Query::new()).await?.body;
-        let tag = format!("\"g{}.r{}\"", resource["generation"], resource["revision"]);
+        let generation = resource["generation"].to_string();
         change(&mut resource);
+        self.replace_resource(id, &generation, &resource).await
+    }
+
+    /// Replaces the declaration of a resource, if it still has this generation.
+    pub(crate) async fn replace_resource(
+        &self,
+        id: &str,
+        generation: &str,
+        declaration: &Value,
+    ) -> Result<JsonResponse, CliError> {
+        // A write compares only the generation of the tag (SEMANTICS 14).
+        let tag = format!("\"g{generation}.r0\"");
         let complete = |request: RequestBuilder| {
-            request.timeout(REQUEST_TIMEOUT).header(IF_MATCH, &tag).json(&resource)
+            request.timeout(REQUEST_TIMEOUT).header(IF_MATCH, &tag).json(declaration)
         };
         let url = self.url(&RESOURCES, &[id], &Query::new());
         self.read(self.follow_redirects(&self.http, &Method::PUT, url, complete).await?).await

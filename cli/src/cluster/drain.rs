@@ -52,7 +52,7 @@ pub(super) async fn run(node: &str, client: &Client) -> Result<Verdict, CliError
             note(&format!("{node} leads {leads} groups and votes in {votes}"));
         }
         if (leads, votes) == (0, 0) {
-            note(&format!("{node} is drained: stop it, or `bellwether cluster remove {node}`"));
+            note(&format!("{node} is drained: stop it, or `bellwether cluster delete {node}`"));
             return Ok(Verdict::Good);
         }
         if detector.is_stalled(&progress, now) {

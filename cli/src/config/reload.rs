@@ -1,4 +1,4 @@
-//! `bellwether reload`.
+//! `bellwether config reload`.
 
 use api_types::config::{ConfigChanges, ResourceIds};
 use reqwest::{Method, StatusCode};

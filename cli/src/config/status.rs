@@ -11,6 +11,7 @@ use crate::{
     rows::{dash, decode, or_dash},
     table::TableView,
     text::{age, grouped, now},
+    time::local,
 };
 
 /// The maximum number of ids shown for each kind of change.
@@ -57,7 +58,7 @@ fn status_page(output: &Output, config: &ConfigView, lagging: usize) -> String {
         None => "from a node's configuration file".to_owned(),
     };
     let file = if config.file.is_empty() { "the embedded quick start" } else { &config.file };
-    let loaded = config.loaded_at.map(|at| format!("{} ago, at {at}", age(at, now())));
+    let loaded = config.loaded_at.map(|at| format!("{} ago, at {}", age(at, now()), local(at)));
     let shards = &config.shards;
     let lines = [
         ("Version", config.version.to_string()),

@@ -1,4 +1,4 @@
-//! `bellwether coverage --missed`: resources with missed checks, and the reasons.
+//! `bellwether report coverage --missed`: resources with missed checks, and the reasons.
 
 use std::collections::BTreeMap;
 

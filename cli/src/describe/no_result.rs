@@ -57,7 +57,7 @@ fn describe_miss_reason(reason: &str, resource: &Resource) -> String {
         "permission" => "the monitoring host does not permit the probe",
         "crashed" => "the probe crashed; see the reason and the node's log",
         "secret" => "a file or a secret that the check needs could not be read",
-        "overload" => "the node was overloaded; see `bellwether coverage`",
+        "overload" => "the node was overloaded; see `bellwether report coverage`",
         "takeover" | "restart" => "the node was down, or another node had not taken over yet",
         "changed" => "the declaration changed during the check",
         "no_prober" if resource.check["host"].is_object() => {

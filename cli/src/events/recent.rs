@@ -1,4 +1,4 @@
-//! `bellwether events list` without an id: the recent events of all resources, oldest first.
+//! `bellwether event list` without an id: the recent events of all resources, oldest first.
 
 use api_types::events::EventView;
 use clap::ValueEnum;
@@ -11,6 +11,7 @@ use crate::{
     output::{Output, note},
     rows::{decode, names, or_dash},
     table::TableView,
+    time::local,
 };
 
 const PATH: [&str; 4] = ["api", "v1", "infrastructure", "events"];
@@ -89,7 +90,7 @@ fn table(events: &[EventView]) -> TableView {
     for event in events {
         let status = &event.data.infrastructure_status;
         table.row([
-            &event.time,
+            &local(&event.time),
             if status.resource_id.is_empty() { &event.subject } else { &status.resource_id },
             super::kind(event),
             &or_dash(event.data.managed_by.as_ref()),

@@ -43,6 +43,5 @@ fn no_match_message(args: &GetArgs, selection: &Selection) -> String {
     if is_narrow || matches!(selection, Selection::Type(_)) {
         return "no resource matches; `bellwether get` lists all".to_owned();
     }
-    "there are no resources yet; declare some in the configuration, or with PUT over the API"
-        .to_owned()
+    "there are no resources yet; add one with `bellwether add URL`".to_owned()
 }

@@ -7,11 +7,12 @@ use model::WallTime;
 use crate::{
     pending::format_pending,
     rows::Resource,
+    short_names::is_in_id,
     table::TableView,
     text::{age, now},
 };
 
-/// Lists resources by id, with a name column if a cloud assigned opaque ids such as `i-0a1b`.
+/// Lists resources by id, with a name column unless every id ends in its resource's name.
 pub(super) fn table(rows: &[Resource]) -> TableView {
     let now = now();
     let mut table = TableView::new(&["ID", "NAME", "TYPE", "STATUS", "SINCE", "REASON"]);
@@ -25,9 +26,7 @@ pub(super) fn table(rows: &[Resource]) -> TableView {
             &reason(row, now),
         ]);
     }
-    let is_of_cloud =
-        |row: &Resource| row.labels.contains_key("cloud") && row.check["source"].is_object();
-    if !rows.iter().any(is_of_cloud) {
+    if rows.iter().all(|row| is_in_id(&row.name, &row.resource_id)) {
         table.remove_column("NAME");
     }
     table
@@ -92,7 +91,7 @@ mod tests {
         assert_eq!(headings(&[one.clone(), other]), "CLUSTER NAMESPACE NAME STATUS SINCE REASON");
         assert_eq!(headings(&[pod(json!("a"), Value::Null)]), "NAME STATUS SINCE REASON");
         let declared = pod(Value::Null, json!("web"));
-        assert_eq!(headings(std::slice::from_ref(&declared)), "ID TYPE STATUS SINCE REASON");
+        assert_eq!(headings(std::slice::from_ref(&declared)), "ID NAME TYPE STATUS SINCE REASON");
         let both = of_type(&[fixture(&one), fixture(&declared)]).render(false, None);
         let names: Vec<_> = both.lines().map(|line| line.split_whitespace().nth(1)).collect();
         assert_eq!(names, [Some("NAME"), Some("shop-1"), Some("pod:a")]);

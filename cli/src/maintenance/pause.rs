@@ -1,49 +1,36 @@
-//! `bellwether pause` and `bellwether resume`.
+//! `bellwether resource pause` and `bellwether resource resume`.
 
-use clap::Args;
-use model::{ResourceId, pause::window_name};
+use model::pause::window_name;
 use reqwest::StatusCode;
 use serde_json::json;
 
 use crate::{
     client::{Client, MAINTENANCE},
     error::{CliError, Verdict},
-    get::fetch_resource,
     output::note,
+    resource::Selected,
 };
 
 /// The end of a pause, as the node formats it.
 pub(super) const NEVER: &str = "9999-01-01T00:00:00.000Z";
 
-/// The resources to pause or resume.
-#[derive(Debug, Clone, Args)]
-pub struct PauseArgs {
-    /// Resource IDs or unique short names
-    #[arg(value_name = "ID", required = true)]
-    pub ids: Vec<ResourceId>,
-}
-
-/// Pauses the resources, or none of them if one does not exist.
-pub async fn start(args: &PauseArgs, client: &Client) -> Result<Verdict, CliError> {
-    for id in &args.ids {
-        fetch_resource(id, client).await?;
-    }
-    for id in &args.ids {
+/// Pauses the resources.
+pub(crate) async fn start(resources: &[Selected], client: &Client) -> Result<Verdict, CliError> {
+    for Selected { id, title, .. } in resources {
         let window = json!({"resource_ids": [id], "ends_at": NEVER, "reason": "Paused"});
         client.write(&MAINTENANCE, &window_name(id), Some(&window)).await?;
-        note(&format!("{id} is paused until you run `bellwether resume {id}`"));
+        note(&format!("{title} is paused until you run `bellwether resource resume {id}`"));
     }
     Ok(Verdict::Good)
 }
 
 /// Resumes the resources. One that is not paused is no error.
-pub async fn end(args: &PauseArgs, client: &Client) -> Result<Verdict, CliError> {
-    for id in &args.ids {
+pub(crate) async fn end(resources: &[Selected], client: &Client) -> Result<Verdict, CliError> {
+    for Selected { id, title, .. } in resources {
         match client.write(&MAINTENANCE, &window_name(id), None).await {
-            Ok(_) => note(&format!("{id} is resumed")),
+            Ok(_) => note(&format!("{title} is resumed")),
             Err(CliError::Api(error)) if error.status == StatusCode::NOT_FOUND => {
-                fetch_resource(id, client).await?;
-                note(&format!("{id} is not paused"));
+                note(&format!("{title} is not paused"));
             }
             Err(error) => return Err(error),
         }

@@ -1,7 +1,6 @@
-//! Recurring windows: `maintenance add --schedule` and `maintenance skip`.
+//! Recurring windows: `maintenance create --schedule` and `maintenance skip`.
 
 use api_types::maintenance::WindowView;
-use jiff::tz::TimeZone;
 use model::{WallTime, cron::Calendar};
 use serde_json::{Value, json};
 
@@ -12,13 +11,13 @@ use crate::{
     output::{Output, note},
     rows::decode,
     text::{counted, now, printable},
+    time::zone_name,
 };
 
 /// Creates a recurring window.
 pub(super) async fn add(args: &AddArgs, client: &Client, output: &Output) -> Result<(), CliError> {
-    let local = || TimeZone::try_system().ok()?.iana_name().map(str::to_owned);
     let body = json!({"resource_ids": args.resources, "selector": args.selector, "reason": args.reason,
-        "schedule": args.schedule, "time_zone": args.time_zone.clone().or_else(local), "duration": args.lasts,
+        "schedule": args.schedule, "time_zone": args.time_zone.clone().or_else(zone_name), "duration": args.lasts,
         "starts_at": args.starts, "repeat_until": args.repeat_until});
     save(&args.name, &body, client, output).await
 }
@@ -28,7 +27,7 @@ pub(super) async fn skip(name: &str, client: &Client, output: &Output) -> Result
     let window: WindowView = decode(&client.get(&MAINTENANCE, &[name], &Query::new()).await?.body)?;
     if window.schedule.is_none() {
         return Err(CliError::Failed(format!(
-            "{name} does not repeat; use `bellwether maintenance end {name}`"
+            "{name} does not repeat; use `bellwether maintenance delete {name}`"
         )));
     }
     let reason = Some(&window.reason).filter(|reason| !reason.is_empty());

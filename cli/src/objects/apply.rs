@@ -1,25 +1,28 @@
-//! `apply`: saves the object in a file, or each group of a Prometheus rule file.
+//! `apply`: saves the object in a file, or each object of an export or a Prometheus rule file.
 
-use std::{collections::BTreeSet, path::PathBuf, slice};
+use std::{
+    collections::BTreeSet,
+    path::{Path, PathBuf},
+    slice,
+};
 
 use clap::Args;
 use config::{InvalidConfig, applied::Draft};
 use model::decode::Problem;
-use reqwest::Method;
 use serde_json::Value;
 
-use super::{Kind, note_problems};
+use super::{
+    Kind, RESOURCE, RULE,
+    export::in_section,
+    store::{ABSENT, Change, METADATA, propose_id, put, scalar_text},
+};
 use crate::{
-    client::{Client, query_of},
+    client::Client,
     config::standard_input,
     error::{CliError, Verdict},
     output::{Output, note},
-    rows::names,
     text::printable,
 };
-
-/// The value of `if_version` that requires the object not to exist.
-const ABSENT: &str = "none";
 
 /// The arguments of `apply`.
 #[derive(Debug, Clone, Default, Args)]
@@ -35,14 +38,11 @@ pub struct ApplyArgs {
     pub(super) if_version: Option<String>,
 }
 
-/// One PUT request.
-#[derive(Debug, PartialEq)]
-pub(super) struct Change {
-    pub(super) name: String,
-    pub(super) body: Value,
-    pub(super) if_version: Option<String>,
-    /// The object's JSON pointer in the file; empty if the file is the object.
-    pub(super) pointer: String,
+impl ApplyArgs {
+    /// Returns the arguments with which `apply` only creates objects.
+    pub(crate) fn create_only(name: Option<String>, file: &Path) -> Self {
+        Self { name, file: file.to_owned(), if_version: Some(ABSENT.to_owned()) }
+    }
 }
 
 /// Saves the objects in the file, and stops at the first one that the node rejects.
@@ -52,11 +52,20 @@ pub(crate) async fn run(
     client: &Client,
     output: &Output,
 ) -> Result<Verdict, CliError> {
-    let draft = Draft::read(slice::from_ref(&args.file), standard_input)
-        .map_err(|invalid| unreadable(kind, invalid))?;
-    let changes = plan(kind, args, draft.document()).map_err(|problem| {
+    let files = slice::from_ref(&args.file);
+    let draft = if kind.is(&RULE) {
+        Draft::read_rules(files, standard_input)
+    } else {
+        Draft::read(files, standard_input)
+    };
+    let draft = draft.map_err(|invalid| unreadable(kind, invalid))?;
+    let mut changes = plan(kind, args, draft.document()).map_err(|problem| {
         CliError::Failed(draft.locate(vec![problem]).to_string().trim_end().to_owned())
     })?;
+    for change in changes.iter_mut().filter(|change| kind.is(&RESOURCE) && change.name.is_empty()) {
+        let proposed = propose_id(&change.body, client).await;
+        change.name = proposed.map_err(|error| locate(error, change, &draft))?;
+    }
     let mut responses = Vec::new();
     for change in &changes {
         match put(kind, change, client).await {
@@ -64,7 +73,9 @@ pub(crate) async fn run(
             Err(error) => {
                 if changes.len() > 1 {
                     let saved = &changes[..responses.len()];
-                    saved.iter().for_each(|change| note(saved_line(kind, change).trim_end()));
+                    saved.iter().for_each(|change| {
+                        note(saved_line(kind, &change.name, &change.body).trim_end());
+                    });
                     note(&printable(&format!("Stopped at the {} {}.", kind.noun, change.name)));
                 }
                 return Err(locate(error, change, &draft));
@@ -79,15 +90,6 @@ pub(crate) async fn run(
     show_saved(kind, &changes, &json, output)
 }
 
-/// Saves one object, and returns the node's response.
-pub(super) async fn put(kind: &Kind, change: &Change, client: &Client) -> Result<Value, CliError> {
-    let query = query_of([("if_version", change.if_version.clone())]);
-    let (path, rest) = (kind.path(), [change.name.as_str()]);
-    let response = client.apply(Method::PUT, (&path, &rest), &query, &change.body).await?.body;
-    note_problems(&response);
-    Ok(response)
-}
-
 /// Prints the result of saving `changes`.
 pub(super) fn show_saved(
     kind: &Kind,
@@ -95,13 +97,16 @@ pub(super) fn show_saved(
     json: &Value,
     output: &Output,
 ) -> Result<Verdict, CliError> {
-    let lines: String = changes.iter().map(|change| saved_line(kind, change)).collect();
-    output.show(json, |_| names(changes, |change| &change.name), |_| lines)?;
+    // A silence gets a new id if its matchers change.
+    let name = |change: &Change| json["silenceID"].as_str().unwrap_or(&change.name).to_owned();
+    let lines = changes.iter().map(|change| saved_line(kind, &name(change), &change.body));
+    output.show(json, |_| changes.iter().map(name).collect(), |_| lines.collect())?;
     Ok(Verdict::Good)
 }
 
-fn saved_line(kind: &Kind, change: &Change) -> String {
-    format!("Saved the {} {}.\n", kind.noun, printable(&change.name))
+/// Only the body of a resource has a `name`, which is its display name.
+fn saved_line(kind: &Kind, name: &str, body: &Value) -> String {
+    format!("Saved the {} {}.\n", kind.noun, printable(body["name"].as_str().unwrap_or(name)))
 }
 
 /// Returns the requests that a file stands for.
@@ -110,32 +115,39 @@ pub(super) fn plan(
     args: &ApplyArgs,
     document: &Value,
 ) -> Result<Vec<Change>, Problem> {
-    let Some(groups) = document.get("groups").filter(|_| kind.has_groups()) else {
+    let mut sections = kind.section.into_iter().chain(kind.is(&RULE).then_some("/groups"));
+    let Some((section, list)) = sections.find_map(|at| Some((at, document.pointer(at)?))) else {
         return Ok(vec![change_of(kind, args, document, "")?]);
     };
-    let groups = groups.as_array().filter(|groups| !groups.is_empty());
-    let groups =
-        groups.ok_or_else(|| problem("/groups", "expected a list of at least one group"))?;
-    // Here NAME selects a group instead of renaming it.
+    let noun = kind.noun;
+    if kind.section == Some(section) && *document != in_section(section, list.clone()) {
+        let detail =
+            format!("has more than {noun}s; use `bellwether config apply` for such a file");
+        return Err(problem("", &detail));
+    }
+    let objects = list.as_array().filter(|objects| !objects.is_empty());
+    let objects = objects
+        .ok_or_else(|| problem(section, &format!("expected a list of at least one {noun}")))?;
+    // Here NAME selects an object instead of renaming it.
     let unnamed = ApplyArgs { name: None, ..args.clone() };
     let mut seen = BTreeSet::new();
     let mut changes = Vec::new();
-    for (index, group) in groups.iter().enumerate() {
-        let pointer = format!("/groups/{index}");
-        let change = change_of(kind, &unnamed, group, &pointer)?;
-        if !seen.insert(change.name.clone()) {
-            return Err(problem(&pointer, "has the same name as an earlier group"));
+    for (index, object) in objects.iter().enumerate() {
+        let pointer = format!("{section}/{index}");
+        let change = change_of(kind, &unnamed, object, &pointer)?;
+        if !change.name.is_empty() && !seen.insert(change.name.clone()) {
+            return Err(problem(&pointer, &format!("has the same name as an earlier {noun}")));
         }
         if args.name.as_ref().is_none_or(|name| *name == change.name) {
             changes.push(change);
         }
     }
     if let Some(name) = args.name.as_ref().filter(|_| changes.is_empty()) {
-        return Err(problem("/groups", &format!("has no group named {name:?}")));
+        return Err(problem(section, &format!("has no {noun} named {name:?}")));
     }
     if changes.len() > 1 && args.if_version.as_ref().is_some_and(|version| version != ABSENT) {
-        let detail = "has several groups, but --if-version is the version of one; give its NAME";
-        return Err(problem("/groups", detail));
+        let detail = "has several entries, but --if-version is the version of one; give its NAME";
+        return Err(problem(section, detail));
     }
     Ok(changes)
 }
@@ -150,12 +162,14 @@ fn change_of(
         let detail = format!("expected a mapping with the keys of one {}", kind.noun);
         return Err(problem(pointer, &detail));
     };
-    // These keys describe the object in the output of `get`, and are not among its settings.
-    let [own_name, name, version, _, _] =
-        [kind.name_key, "name", "version", "managed_by", "declared_in"]
-            .map(|key| body.remove(key).and_then(scalar_text));
-    let written = own_name.or(name);
-    let Some(name) = args.name.clone().or_else(|| written.clone()) else {
+    let [version, ..] = METADATA.map(|key| body.remove(key).and_then(scalar_text));
+    // The output of `get` has the name under a key of its own.
+    let printed_key = if kind.is(&RESOURCE) { "resource_id" } else { "name" };
+    let own_name = body.remove(kind.name_key).and_then(scalar_text);
+    let written = own_name.or(body.remove(printed_key).and_then(scalar_text));
+    // The name of a resource without an id stays empty until the node proposes one.
+    let proposed = kind.is(&RESOURCE).then(String::new);
+    let Some(name) = args.name.clone().or_else(|| written.clone()).or(proposed) else {
         let or_argument = if pointer.is_empty() { ", or give NAME as an argument" } else { "" };
         let detail = format!("`{}` is missing; add it{or_argument}", kind.name_key);
         return Err(problem(pointer, &detail));
@@ -164,14 +178,6 @@ fn change_of(
     let version = version.filter(|_| written.as_ref().is_none_or(|written| *written == name));
     let if_version = args.if_version.clone().or(version);
     Ok(Change { name, body: Value::Object(body), if_version, pointer: pointer.to_owned() })
-}
-
-fn scalar_text(value: Value) -> Option<String> {
-    match value {
-        Value::String(text) => Some(text),
-        Value::Number(number) => Some(number.to_string()),
-        _ => None,
-    }
 }
 
 fn problem(pointer: &str, detail: &str) -> Problem {
@@ -194,7 +200,8 @@ fn locate(error: CliError, change: &Change, draft: &Draft) -> CliError {
         {
             let mut problems = rejection.field_errors;
             problems.iter_mut().for_each(|fault| fault.pointer.insert_str(0, &change.pointer));
-            let text = format!("{} was not saved:\n{}", change.name, draft.locate(problems));
+            let name = change.body["name"].as_str().unwrap_or(&change.name);
+            let text = format!("{name} was not saved:\n{}", draft.locate(problems));
             CliError::Failed(text.trim_end().to_owned())
         }
         other => other,

@@ -3,26 +3,46 @@
 use clap::Command;
 use serde_json::Value;
 
+use super::store::Api;
 use crate::{
+    client::{MAINTENANCE, RESOURCES},
     rows::{dash, format_scalar, items},
     table::TableView,
+    text::ellipsize,
 };
+
+/// The verbs that the kinds share, in the order of the help.
+const VERBS: [&str; 7] = ["list", "get", "create", "edit", "delete", "export", "apply"];
+/// Leaves space for the other columns on a terminal of 120 characters.
+const MAX_ALERTS_WIDTH: usize = 60;
 
 /// A kind of object.
 #[derive(Debug)]
-pub(crate) struct Kind {
+pub struct Kind {
     /// The top-level command.
     pub(super) command: &'static str,
     /// The name of one object in messages.
     pub(super) noun: &'static str,
     /// The key that holds an object's name in a configuration file.
     pub(super) name_key: &'static str,
-    /// The last segment of the list's route.
-    route: &'static str,
-    /// An object's name in the examples of the help.
-    example: &'static str,
-    /// The headings and contents of the kind's own columns.
+    /// The route below which each object has its name.
+    pub(super) path: &'static [&'static str],
+    pub(super) api: Api,
+    /// The JSON pointer of the kind's list in a configuration file, if it has one.
+    pub(super) section: Option<&'static str>,
+    pub(super) example: Example,
+    /// The headings and contents of the kind's own columns; empty if its `list` has a table of its own.
     columns: &'static [(&'static str, Cell)],
+}
+
+/// The values in the examples of the help.
+#[derive(Debug)]
+pub(super) struct Example {
+    name: &'static str,
+    /// The `--set` flags that make a valid object, which is also where the editor starts. Empty if the kind has its
+    /// own `create`.
+    pub(super) create: &'static [&'static str],
+    edit: &'static str,
 }
 
 /// The content of a column.
@@ -34,92 +54,168 @@ enum Cell {
     Count(&'static str),
     /// The targets of a scrape job's `static_configs`.
     StaticTargets,
+    /// The names of a group's alerting rules.
+    AlertNames,
 }
 
-pub(super) const RULE: Kind = Kind {
+/// Groups of alerting and recording rules.
+pub const RULE: Kind = Kind {
     command: "rule",
     noun: "rule group",
     name_key: "name",
-    route: "rule-groups",
-    example: "shop",
-    columns: &[("RULES", Cell::Count("rules")), ("INTERVAL", Cell::Text("interval"))],
+    path: &["api", "v1", "rule-groups"],
+    api: Api::Object,
+    section: Some("/alerts/rule_groups"),
+    example: Example {
+        name: "shop",
+        create: &["rules.0.alert=TargetDown", "rules.0.expr=up == 0"],
+        edit: "rules.0.for=5m",
+    },
+    columns: &[
+        ("RULES", Cell::Count("rules")),
+        ("INTERVAL", Cell::Text("interval")),
+        ("ALERTS", Cell::AlertNames),
+    ],
 };
 
-pub(super) const RECEIVER: Kind = Kind {
+pub(crate) const RECEIVER: Kind = Kind {
     command: "receiver",
     noun: "receiver",
     name_key: "name",
-    route: "receivers",
-    example: "ops",
-    columns: &[("KINDS", Cell::Text("kinds")), ("MATCHERS", Cell::Text("matchers"))],
+    path: &["api", "v1", "receivers"],
+    api: Api::Object,
+    section: Some("/alerts/receivers"),
+    example: Example { name: "ops", create: &[], edit: "scope=team=shop" },
+    columns: &[],
 };
 
-pub(super) const SCHEDULE: Kind = Kind {
+pub(crate) const SCHEDULE: Kind = Kind {
     command: "schedule",
     noun: "schedule",
     name_key: "name",
-    route: "schedules",
-    example: "primary",
+    path: &["api", "v1", "schedules"],
+    api: Api::Object,
+    section: Some("/alerts/schedules"),
+    example: Example {
+        name: "duty",
+        create: &["starts=2027-01-04 09:00", "rotation=[ann, bob]"],
+        edit: "shift=1d",
+    },
     columns: &[("SHIFT", Cell::Text("shift")), ("ROTATION", Cell::Text("rotation"))],
 };
 
-pub(super) const OBJECTIVE: Kind = Kind {
+pub(crate) const OBJECTIVE: Kind = Kind {
     command: "objective",
     noun: "objective",
     name_key: "name",
-    route: "objectives",
-    example: "checkout",
+    path: &["api", "v1", "objectives"],
+    api: Api::Object,
+    section: Some("/alerts/objectives"),
+    example: Example {
+        name: "checkout",
+        create: &["target_percent=99.9", "selector=team=shop"],
+        edit: "target_percent=99.5",
+    },
     columns: &[("TARGET %", Cell::Text("target_percent")), ("SELECTOR", Cell::Text("selector"))],
 };
 
-pub(super) const SCRAPE_JOB: Kind = Kind {
+pub(crate) const SCRAPE_JOB: Kind = Kind {
     command: "scrape-job",
     noun: "scrape job",
     name_key: "job_name",
-    route: "scrape-jobs",
-    example: "proxies",
+    path: &["api", "v1", "scrape-jobs"],
+    api: Api::Object,
+    section: Some("/history/scrape_configs"),
+    example: Example {
+        name: "proxies",
+        create: &["static_configs.0.targets.0=lb1.example:8405"],
+        edit: "scrape_interval=30s",
+    },
     columns: &[
         ("INTERVAL", Cell::Text("scrape_interval")),
         ("STATIC TARGETS", Cell::StaticTargets),
     ],
 };
 
-/// `status-page list` has its own table, with one row for each public incident.
 pub(crate) const STATUS_PAGE: Kind = Kind {
     command: "status-page",
     noun: "status page",
     name_key: "name",
-    route: "status-pages",
-    example: "shop",
+    path: &["api", "v1", "status-pages"],
+    api: Api::Object,
+    section: Some("/status_pages"),
+    example: Example {
+        name: "shop",
+        create: &["title=Shop", "selector=team=shop"],
+        edit: "title=Web shop",
+    },
     columns: &[],
 };
 
-pub(super) const DASHBOARD: Kind = Kind {
+pub(crate) const DASHBOARD: Kind = Kind {
     command: "dashboard",
     noun: "dashboard",
     name_key: "name",
-    route: "dashboards",
-    example: "shop",
+    path: &["api", "v1", "dashboards"],
+    api: Api::Object,
+    section: Some("/dashboards"),
+    example: Example {
+        name: "shop",
+        create: &["title=Shop", "panels.0={title: Targets, kind: line, queries: [{expr: up}]}"],
+        edit: "panels.0.width=12",
+    },
     columns: &[("TITLE", Cell::Text("title"))],
 };
 
-pub(super) const SECRET: Kind = Kind {
+pub(crate) const SECRET: Kind = Kind {
     command: "secret",
     noun: "secret",
     name_key: "name",
-    route: "secrets",
-    example: "shop-token",
+    path: &["api", "v1", "secrets"],
+    api: Api::Object,
+    section: None,
+    example: Example { name: "shop-token", create: &[], edit: "" },
     columns: &[("ORIGINS", Cell::Text("origins"))],
 };
 
-impl Kind {
-    pub(super) fn path(&self) -> [&'static str; 3] {
-        ["api", "v1", self.route]
-    }
+/// The declarations of resources.
+pub const RESOURCE: Kind = Kind {
+    command: "resource",
+    noun: "resource",
+    name_key: "id",
+    path: &RESOURCES,
+    api: Api::Resource,
+    section: Some("/resources"),
+    example: Example { name: "shop", create: &[], edit: "interval=30s" },
+    columns: &[],
+};
 
-    /// Returns true if a file may hold several objects under `groups`, as a Prometheus rule file does.
-    pub(super) fn has_groups(&self) -> bool {
-        self.route == RULE.route
+/// Maintenance windows.
+pub const MAINTENANCE_WINDOW: Kind = Kind {
+    command: "maintenance",
+    noun: "maintenance window",
+    name_key: "name",
+    path: &MAINTENANCE,
+    api: Api::Window,
+    section: None,
+    example: Example { name: "upgrade", create: &[], edit: "reason=new disks" },
+    columns: &[],
+};
+
+pub(crate) const SILENCE: Kind = Kind {
+    command: "silence",
+    noun: "silence",
+    name_key: "id",
+    path: &["api", "v2", "silence"],
+    api: Api::Silence,
+    section: None,
+    example: Example { name: "3f9a1c0b", create: &[], edit: "comment=load test" },
+    columns: &[],
+};
+
+impl Kind {
+    pub(super) fn is(&self, other: &Self) -> bool {
+        self.command == other.command
     }
 
     pub(super) fn table(&self, objects: &[Value]) -> TableView {
@@ -137,29 +233,48 @@ impl Kind {
         table
     }
 
-    /// Adds this kind's examples to the help of a subcommand that all kinds share.
-    pub(super) fn with_examples(&self, verb: Command) -> Command {
-        let name = self.example;
-        let examples = match verb.get_name() {
-            "list" => vec!["list".to_owned(), "list -o json".to_owned()],
-            "get" => vec![format!("get {name}"), format!("get {name} > {name}.yaml")],
-            "apply" => vec![
-                format!("apply -f {name}.yaml"),
-                format!("apply {name} -f - --if-version none < {name}.yaml"),
-            ],
-            "delete" => vec![format!("delete {name}")],
-            _ => return verb,
+    /// Adapts the help of a shared verb to this kind: its position, its noun and its examples.
+    pub fn with_examples(&self, verb: Command) -> Command {
+        let Some(position) = VERBS.iter().position(|name| *name == verb.get_name()) else {
+            return verb.display_order(VERBS.len());
         };
+        let about = verb.get_about().map(ToString::to_string).unwrap_or_default();
+        let article = if self.noun.starts_with(['a', 'e', 'i', 'o', 'u']) { "an" } else { "a" };
+        let about = about.replace("an object", &format!("{article} object"));
+        let verb = verb.display_order(position).about(about.replace("object", self.noun));
+        if verb.get_after_help().is_some() {
+            return verb;
+        }
+        let examples = self.examples(verb.get_name());
         let mut help = if examples.len() == 1 { "Example:" } else { "Examples:" }.to_owned();
         for example in examples {
-            help.push_str(&format!("\n  bellwether {} {example}", self.command));
+            let line = format!("\n  bellwether {} {} {example}", self.command, verb.get_name());
+            help.push_str(line.trim_end());
         }
-        if self.has_groups() && verb.get_name() == "apply" {
+        if self.is(&RULE) && verb.get_name() == "apply" {
             help.push_str(
                 "\n\nFILE may also be a Prometheus rule file. Its groups are applied in order, or only the group NAME.",
             );
         }
         verb.after_help(help)
+    }
+
+    /// Returns the arguments of each example of a verb.
+    fn examples(&self, verb: &str) -> Vec<String> {
+        let Example { name, create, edit } = self.example;
+        match verb {
+            "list" => vec![String::new(), "-o json".to_owned()],
+            "get" => vec![name.to_owned(), format!("{name} -o json")],
+            "create" => vec![
+                name.to_owned(),
+                format!("{name} --set '{}'", create.join("' --set '")),
+                format!("-f {name}.yaml"),
+            ],
+            "edit" => vec![name.to_owned(), format!("{name} --set '{edit}'")],
+            "export" => vec![name.to_owned(), format!("> conf.d/{}s.yaml", self.command)],
+            "apply" => vec![format!("-f {name}.yaml")],
+            _ => vec![name.to_owned()],
+        }
     }
 }
 
@@ -171,6 +286,10 @@ impl Cell {
                 scalar => format_scalar(scalar),
             },
             Self::Count(key) => items(&object[*key]).len().to_string(),
+            Self::AlertNames => {
+                let alerts = items(&object["rules"]).iter().filter_map(|rule| rule.get("alert"));
+                ellipsize(&joined(alerts), MAX_ALERTS_WIDTH)
+            }
             Self::StaticTargets => {
                 let groups = items(&object["static_configs"]);
                 joined(groups.iter().flat_map(|group| items(&group["targets"])))

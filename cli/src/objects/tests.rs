@@ -48,12 +48,24 @@ fn mistakes_in_a_rule_file_are_found_before_the_first_request() {
         (json!([{"name": "a"}, 3]), args(None, None), "/groups/1", "expected a mapping"),
         (json!([{"name": "a"}, {}]), args(None, None), "/groups/1", "`name` is missing"),
         (json!([{"name": "a"}, {"name": "a"}]), args(None, None), "/groups/1", "same name"),
-        (two.clone(), args(Some("c"), None), "/groups", "no group named \"c\""),
+        (two.clone(), args(Some("c"), None), "/groups", "no rule group named \"c\""),
         (two, args(None, Some("7")), "/groups", "--if-version"),
     ] {
         let problem = plan(&RULE, &args, &json!({"groups": groups})).unwrap_err();
         assert!(problem.pointer == pointer && problem.detail.contains(detail), "{problem:?}");
     }
+}
+
+#[test]
+fn export_is_accepted_unless_the_file_has_other_sections() {
+    let mut file = json!({"resources": [{"id": "host:a", "name": "Büro"}]});
+    let changes = plan(&RESOURCE, &args(None, None), &file).unwrap();
+    assert_eq!(changes[0].name, "host:a");
+    assert_eq!(changes[0].body, json!({"name": "Büro"}));
+
+    file["defaults"] = json!({"interval": "1m"});
+    let problem = plan(&RESOURCE, &args(None, None), &file).unwrap_err();
+    assert!(problem.detail.contains("config apply"), "{problem:?}");
 }
 
 #[test]

@@ -7,7 +7,7 @@ use model::WallTime;
 use serde_json::Value;
 
 use super::selector;
-use crate::{output::Output, rows::items, text::printable};
+use crate::{output::Output, rows::items, text::printable, time::local};
 
 const ROWS: usize = 12;
 /// The width of the axis labels, in characters.
@@ -138,15 +138,15 @@ impl Chart {
                 cells.iter().map(cell).collect::<String>().trim_end()
             );
         }
-        let [from, to] = [self.span.0, self.span.1]
-            .map(|time| format!("{:.19}Z", WallTime((time * 1_000.0) as i64).to_string()));
+        let [from, to] =
+            [self.span.0, self.span.1].map(|time| local(WallTime((time * 1_000.0) as i64)));
         let _ = writeln!(
             out,
             "{:AXIS$}└{}\n{:AXIS$} {from}{to:>3$}\n",
             "",
             "─".repeat(columns),
             "",
-            columns - from.len()
+            columns.saturating_sub(from.len())
         );
         let _ = writeln!(out, "  {:>9} {:>9} {:>9}", "MIN", "MAX", "LAST");
         for (number, line) in lines.iter().enumerate() {

@@ -41,7 +41,7 @@ pub(super) async fn follow(
     let on_its_own = || {
         let displayed = printable(name);
         note(&format!(
-            "the replay continues in the background; `bellwether sinks` shows the progress of {displayed}"
+            "the replay continues in the background; `bellwether sink list` shows the progress of {displayed}"
         ));
     };
     let verdict = tokio::select! {

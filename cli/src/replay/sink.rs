@@ -1,4 +1,4 @@
-//! Resends stored events to a sink. This is `sinks reset`, except that it never skips events.
+//! Resends stored events to a sink. This is `sink reset`, except that it never skips events.
 
 use std::collections::BTreeSet;
 
@@ -38,7 +38,7 @@ fn start_positions(from: &[ResetTo]) -> Result<Vec<ResetTo>, CliError> {
     for position in from {
         match position {
             ResetTo::Latest => {
-                let remedy = "`bellwether sinks reset` skips events";
+                let remedy = "`bellwether sink reset` skips events";
                 return refuse(format!("--from latest would send nothing; {remedy}"));
             }
             ResetTo::Oldest if from.len() > 1 => {
@@ -64,7 +64,7 @@ fn check_skips_nothing(name: &str, positions: &[ResetTo], sink: &SinkView) -> Re
         if next.0 > last.saturating_add(1) {
             return Err(CliError::Failed(format!(
                 "--from {position}: {} has the events of shard {shard} up to {} only, and would never get those \
-                 in between; to skip them, use `bellwether sinks reset {} --to {position}`",
+                 in between; to skip them, use `bellwether sink reset {} --to {position}`",
                 printable(name),
                 grouped(last),
                 printable(name)

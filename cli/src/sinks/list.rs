@@ -1,4 +1,4 @@
-//! `bellwether sinks` without a subcommand.
+//! `bellwether sink` without a subcommand.
 
 use api_types::sinks::SinkView;
 

@@ -1,4 +1,4 @@
-//! `bellwether sinks reset`, and the parts that `events replay --sink` shares with it.
+//! `bellwether sink reset`, and the parts that `event replay --sink` shares with it.
 
 use api_types::sinks::{SinkResetView, SinkView};
 use model::{ShardId, delivery::ResetTo};
@@ -25,7 +25,10 @@ pub(super) async fn run(
     {
         None => Ok(Verdict::Bad),
         Some(_) => {
-            note(&format!("see `bellwether sinks` for the progress of {}", printable(&args.name)));
+            note(&format!(
+                "see `bellwether sink list` for the progress of {}",
+                printable(&args.name)
+            ));
             Ok(Verdict::Good)
         }
     }

@@ -15,35 +15,32 @@ use cli::{
     alerting::AlertingCommand,
     analyze::AnalyzeCommand,
     approval::ApprovalCommand,
-    args::{Common, CoverageArgs, GetArgs, ListArgs, MaintenanceCommand, TailArgs},
+    args::{Common, GetArgs, ListArgs, MaintenanceCommand, TailArgs},
     audit::AuditCommand,
     certs::CertsArgs,
     cluster::ClusterCommand,
-    cost::CostArgs,
-    delete::DeleteArgs,
     dependencies::DependenciesArgs,
     import::ImportCommand,
     login::LoginArgs,
-    maintenance::pause::PauseArgs,
-    objects::ObjectsCommand,
+    objects::{MAINTENANCE_WINDOW, ObjectsCommand, RESOURCE, RULE},
     ports::PortsCommand,
     query::QueryArgs,
     replay::ReplayArgs,
-    route::RouteCommand,
+    resource::{ResourceCommand, ResourceShortcut},
     series::SeriesCommand,
     sinks::SinksCommand,
     subscriptions::SubscriptionsArgs,
     token::TokenCommand,
     user::UserCommand,
 };
-use model::ResourceId;
 
 use super::commands::{
-    analysis::AnalysisCommand,
+    analysis::ReportCommand,
     backup::BackupCommand,
     bench::BenchArgs,
+    check::ValidateArgs,
     config::ConfigCommand,
-    rules::{CheckFiles, TestCommand},
+    rules::{CheckFiles, RouteVerb, RuleCommand, TestCommand},
     sources::SourcesArgs,
 };
 use crate::config::ConfigInputs;
@@ -57,7 +54,8 @@ use topic::TopicArgs;
     propagate_version = false,
     subcommand_required = true,
     arg_required_else_help = true,
-    after_help = "Examples:\n  bellwether run                        monitor this host, without any configuration\n  bellwether get                        list resources and their health\n  bellwether get endpoint -w            list endpoints, then watch for changes\n  bellwether describe host:n1           show the details of one resource\n  bellwether coverage --since 1h        show how many scheduled checks ran\n\nExit codes: 0 success, 1 failure, 2 usage error, 3 the node is unreachable."
+    mut_subcommands(super::help::hide_unless_listed),
+    after_help = "Examples:\n  bellwether run                            monitor this host, without any configuration\n  bellwether add shop.example --name shop   monitor a web site\n  bellwether resource edit shop             change it in your editor\n  bellwether incident ack shop              acknowledge its incident\n  bellwether rule --help                    list the verbs of a noun\n\nExit codes: 0 success, 1 failure, 2 usage error, 3 the node is unreachable."
 )]
 pub(crate) struct Cli {
     #[command(flatten)]
@@ -66,12 +64,12 @@ pub(crate) struct Cli {
     pub(crate) command: Command,
 }
 
-/// The top-level commands.
+/// The top-level commands. Those that the help does not list are former spellings, which scripts still use.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
     /// Run a node
     Run(RunArgs),
-    /// Validate a configuration, rules or routes without running them
+    /// Former name of `config validate`, `rule validate` and `route validate`
     #[command(subcommand)]
     Check(CheckCommand),
     /// Show the keys of the configuration, and the keys and metrics of checks, sources and sinks
@@ -88,60 +86,44 @@ pub(crate) enum Command {
     },
     /// List resources and their health
     Get(GetArgs),
-    /// List resources; `resource list` is the same as `get`
-    #[command(subcommand, alias = "resources")]
+    /// Create, edit, pause and delete the things that are monitored
+    #[command(subcommand, alias = "resources", mut_subcommands(|verb| RESOURCE.with_examples(verb)))]
     Resource(ResourceCommand),
-    /// Show the details of a resource, with its recent events and coverage
-    #[command(after_help = "Example:\n  bellwether describe endpoint:shop")]
-    Describe {
-        /// Resource ID, or a unique short name such as shop
-        #[arg(value_name = "ID")]
-        id: ResourceId,
-    },
-    /// Monitor a URL or address; the kind of check is guessed
+    #[command(flatten)]
+    ResourceShortcut(ResourceShortcut),
+    /// Monitor a URL, an address or a heartbeat
     Add(AddArgs),
-    /// Delete resources that were added with `add`, the dashboard or the API
-    Delete(DeleteArgs),
     /// List, follow, verify and replay events
-    #[command(subcommand)]
+    #[command(subcommand, name = "event", alias = "events")]
     Events(EventsCommand),
-    /// Show how many scheduled checks ran, and why others were missed
-    Coverage(CoverageArgs),
     /// Manage maintenance windows, during which resources are shown as MAINTENANCE
-    #[command(subcommand)]
+    #[command(subcommand, alias = "maintenances", mut_subcommands(|verb| MAINTENANCE_WINDOW.with_examples(verb)))]
     Maintenance(MaintenanceCommand),
-    /// Stop the checks and health alerts of resources until they are resumed
-    #[command(after_help = "Example:\n  bellwether pause shop")]
-    Pause(PauseArgs),
-    /// Start the checks of paused resources again
-    #[command(after_help = "Example:\n  bellwether resume shop")]
-    Resume(PauseArgs),
-    /// Generate, apply, compare and roll back the configuration
+    /// Generate, validate, reload, apply and roll back the configuration
     #[command(subcommand)]
     Config(ConfigCommand),
-    /// Make a running node reload its configuration files; an invalid file changes nothing
-    #[command(after_help = "Example:\n  bellwether reload")]
+    /// Former name of `config reload`
     Reload,
     /// Summarize health and current problems by root cause; exits 1 if there is a problem
     #[command(after_help = "Examples:\n  bellwether status\n  bellwether status -o json")]
     Status,
-    /// Convert the checks of Gatus or blackbox exporter to a configuration
+    /// Convert the checks of Uptime Kuma, Gatus or blackbox exporter
     #[command(subcommand)]
     Import(ImportCommand),
-    /// List event sinks with their state and lag
-    #[command(
-        after_help = "Examples:\n  bellwether sinks                                 list sinks with their state and lag\n  bellwether sinks reset NAME --to oldest          send all stored events again"
-    )]
+    /// List event sinks, and resend events to them
+    #[command(name = "sink", alias = "sinks")]
     Sinks {
         #[command(subcommand)]
         command: Option<SinksCommand>,
     },
-    /// List discovery sources (Kubernetes, clouds) and their state; exits 1 if one is failing
+    /// List and test discovery sources (Kubernetes, clouds)
+    #[command(name = "source", alias = "sources")]
     Sources(SourcesArgs),
     /// Show which service connects to which, and accept suggested dependencies
+    #[command(name = "dependency", alias = "dependencies")]
     Dependencies(DependenciesArgs),
     /// List the open ports that a `ports` check found, and accept new ones
-    #[command(subcommand)]
+    #[command(subcommand, name = "port", alias = "ports")]
     Ports(PortsCommand),
     /// Run a PromQL query, and show the result as a table or chart
     Query(QueryArgs),
@@ -152,29 +134,34 @@ pub(crate) enum Command {
     Alerting(AlertingCommand),
     #[command(flatten)]
     Objects(ObjectsCommand),
-    /// Test alert routing before you apply it
-    #[command(subcommand)]
-    Route(RouteCommand),
-    /// Run unit tests for alerting rules
+    /// Manage, validate and test groups of alerting and recording rules
+    #[command(subcommand, alias = "rules", mut_subcommands(|verb| RULE.with_examples(verb)))]
+    Rule(RuleCommand),
+    /// Validate and test alert routing before you apply it
+    #[command(subcommand, alias = "routes")]
+    Route(RouteVerb),
+    /// Former name of `rule test`
     #[command(subcommand)]
     Test(TestCommand),
     /// Run, approve and stop the configured actions, such as restarts
-    #[command(subcommand)]
+    #[command(subcommand, name = "action", alias = "actions")]
     Actions(ActionsCommand),
+    /// Show uptime, cost, forecasts, causes and blind spots
+    #[command(subcommand, alias = "reports")]
+    Report(ReportCommand),
     #[command(flatten)]
-    Analysis(AnalysisCommand),
+    FormerReport(ReportCommand),
     /// Run the node's anomaly detection, forecasts or cause ranking on CSV files
     #[command(subcommand)]
     Analyze(AnalyzeCommand),
-    /// Show cloud cost by owner, resource or day, and list wasted spend
-    Cost(CostArgs),
     /// Manage the subscriptions that a sink stores for its consumers
+    #[command(name = "subscription", alias = "subscriptions")]
     Subscriptions(SubscriptionsArgs),
     /// Create a cluster, show its state, and add or remove nodes
     #[command(subcommand)]
     Cluster(ClusterCommand),
-    /// Enrol, list and revoke agents
-    #[command(subcommand)]
+    /// Enrol, list and delete agents
+    #[command(subcommand, alias = "agents")]
     Agent(AgentCommand),
     /// Sign in with a password, and store the session for later commands
     Login(LoginArgs),
@@ -184,8 +171,8 @@ pub(crate) enum Command {
     /// Invite, change, disable and delete users
     #[command(subcommand, alias = "users")]
     User(UserCommand),
-    /// Create, list and revoke API tokens
-    #[command(subcommand)]
+    /// Create, list and delete API tokens
+    #[command(subcommand, alias = "tokens")]
     Token(TokenCommand),
     /// Show your identity, role and scope
     #[command(after_help = "Example:\n  bellwether whoami")]
@@ -197,7 +184,7 @@ pub(crate) enum Command {
     #[command(subcommand)]
     Audit(AuditCommand),
     /// Back up and restore the cluster
-    #[command(subcommand)]
+    #[command(subcommand, alias = "backups")]
     Backup(BackupCommand),
     /// Create a certificate authority for a cluster, and a certificate for each node
     Certs(CertsArgs),
@@ -256,49 +243,23 @@ impl RunArgs {
 /// `bellwether check`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum CheckCommand {
-    /// Validate a configuration, and print every problem with its file, line and key
-    #[command(
-        after_help = "Examples:\n  bellwether check config bellwether.yaml\n  bellwether check config bellwether.yaml -o json    machine-readable output\n  bellwether check config shared.yaml --applied      a file for `config apply`\n  bellwether check config n1.yaml --syntax-only      in CI, without the keys and certificates\n  bellwether check config --schema                   print the JSON Schema for editors"
-    )]
-    Config {
-        /// Configuration file; the conf.d/*.yaml next to it and the environment are also read
-        #[arg(value_name = "FILE", required_unless_present = "schema")]
-        file: Option<PathBuf>,
-        /// Print the JSON Schema of the configuration
-        #[arg(long, conflicts_with = "file")]
-        schema: bool,
-        /// Validate the file as `config apply` would
-        #[arg(long, conflicts_with = "schema")]
-        applied: bool,
-        /// Only warn about unreadable keys and certificates, and about names that the cluster may store
-        #[arg(long, conflicts_with = "schema")]
-        syntax_only: bool,
-    },
+    /// Former name of `config validate`
+    Config(ValidateArgs),
     #[command(flatten)]
     Files(CheckFiles),
 }
 
-/// `bellwether resource`.
-#[derive(Debug, Subcommand)]
-pub(crate) enum ResourceCommand {
-    /// List resources and their health
-    #[command(
-        after_help = "Examples:\n  bellwether resource list\n  bellwether resource list endpoint -l team=shop -o json"
-    )]
-    List(GetArgs),
-}
-
-/// `bellwether events`.
+/// `bellwether event`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum EventsCommand {
     /// List past events, oldest first
     #[command(
-        after_help = "Examples:\n  bellwether events list --since 1h                 events of all resources\n  bellwether events list --type removed --since 7d  deleted resources, with time and owner\n  bellwether events list host:n1 --after 17 -o json"
+        after_help = "Examples:\n  bellwether event list --since 1h                 events of all resources\n  bellwether event list --type removed --since 7d  deleted resources, with time and owner\n  bellwether event list host:n1 --after 17 -o json"
     )]
     List(ListArgs),
     /// Print events as they happen, until interrupted; resumes without a gap after a disconnect
     #[command(
-        after_help = "Examples:\n  bellwether events tail\n  bellwether events tail -l team=shop -o json | jq .data.reason\n  bellwether events tail --pulsar pulsar://broker:6650 --oldest    the topic's stored events, then new ones"
+        after_help = "Examples:\n  bellwether event tail\n  bellwether event tail -l team=shop -o json | jq .data.reason\n  bellwether event tail --pulsar pulsar://broker:6650 --oldest    the topic's stored events, then new ones"
     )]
     Tail {
         #[command(flatten)]
@@ -308,7 +269,7 @@ pub(crate) enum EventsCommand {
     },
     /// Check event files or a topic for gaps, wrong order, duplicates and incomplete lines
     #[command(
-        after_help = "Examples:\n  bellwether events verify                                  the files of the node's file sink\n  bellwether events verify data/events.jsonl                one file\n  bellwether events verify n1/events*.jsonl n2/events*.jsonl  all nodes, including rotated files\n  bellwether events verify --pulsar pulsar://broker:6650     all events in a topic\n  bellwether events verify --kafka broker:9092 --topic infrastructure.status\n\nAfter a crash, a topic may contain an event more than once. Such duplicates are counted but are not errors."
+        after_help = "Examples:\n  bellwether event verify                                     the files of the node's file sink\n  bellwether event verify data/events.jsonl                   one file\n  bellwether event verify n1/events*.jsonl n2/events*.jsonl   all nodes, including rotated files\n  bellwether event verify --pulsar pulsar://broker:6650       all events in a topic\n  bellwether event verify --kafka broker:9092 --topic infrastructure.status\n\nAfter a crash, a topic may contain an event more than once. Such duplicates are counted but are not errors."
     )]
     Verify {
         /// JSON Lines files, in any order [default: the files of a single node's file sink]

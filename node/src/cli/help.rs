@@ -1,6 +1,6 @@
 //! The top-level help, with commands grouped by task, and hints for commands that users often guess.
 
-use std::{env, ffi::OsString};
+use std::ffi::OsString;
 
 use clap::{
     CommandFactory, Error, Parser,
@@ -10,66 +10,39 @@ use cli::text::printable;
 
 use super::args::Cli;
 
-/// The headings of the top-level help, each with its commands.
-pub(crate) const GROUPS: &[(&str, &[&str])] = &[
-    ("Run and configure", &["run", "check", "config", "reload", "import", "explain"]),
+/// The headings of the top-level help, each with its commands. A command that is in no group is hidden.
+const DESCRIBED: &[(&str, &[&str])] = &[
+    ("Shortcuts", &["run", "status", "get", "describe", "add", "query", "explain"]),
     (
-        "Resources and events",
-        &[
-            "status",
-            "get",
-            "resource",
-            "describe",
-            "add",
-            "delete",
-            "events",
-            "maintenance",
-            "pause",
-            "resume",
-            "dependencies",
-            "ports",
-            "sources",
-            "sinks",
-            "subscriptions",
-        ],
+        "Monitoring",
+        &["resource", "maintenance", "event", "dashboard", "report", "status-page", "config"],
     ),
-    ("Metrics and reports", &["query", "series", "uptime", "status-page", "coverage", "cost"]),
-    (
-        "Analysis",
-        &[
-            "forecast",
-            "anomalies",
-            "causes",
-            "impact",
-            "recommend",
-            "scorecard",
-            "doctor",
-            "analyze",
-        ],
-    ),
-    (
-        "Alerting",
-        &["alerts", "notify", "incidents", "silence", "why-not", "on-call", "route", "test"],
-    ),
-    (OBJECTS, &["rule", "receiver", "schedule", "objective", "scrape-job", "dashboard", "secret"]),
-    ("Remediation", &["actions"]),
-    ("Cluster", &["cluster", "agent", "certs", "backup"]),
-    ("Access", &["login", "logout", "whoami", "user", "token", "approval", "audit"]),
-    ("Other", &["bench", "completion", "version"]),
+    ("Alerting", &["incident", "alert", "silence", "rule", "receiver", "schedule"]),
 ];
 
-/// The heading of the commands that have the same subcommands, and therefore share a line.
-const OBJECTS: &str = "Objects";
+/// The groups of commands that are needed less often. Each has one line in the help.
+const BRIEF: &[(&str, &[&str])] = &[
+    ("Collection", &["agent", "source", "scrape-job", "series", "dependency", "port"]),
+    ("Response", &["objective", "route", "action", "sink", "subscription"]),
+    ("Access", &["login", "logout", "whoami", "user", "token", "secret", "approval", "audit"]),
+    (
+        "Operation",
+        &["cluster", "backup", "certs", "import", "analyze", "bench", "completion", "version"],
+    ),
+];
 
-const RELOAD: &str = "run `bellwether reload`";
-
-/// Parses the command line. Exits after printing help or a usage error.
-pub(crate) fn parse() -> Cli {
-    let arguments: Vec<OsString> = env::args_os().collect();
-    try_parse(&arguments).unwrap_or_else(|error| error.exit())
+/// Returns the heading and the commands of every group.
+pub(crate) fn groups() -> impl Iterator<Item = &'static (&'static str, &'static [&'static str])> {
+    DESCRIBED.iter().chain(BRIEF)
 }
 
-fn try_parse(arguments: &[OsString]) -> Result<Cli, Error> {
+pub(super) fn hide_unless_listed(command: clap::Command) -> clap::Command {
+    let is_listed = groups().any(|(_, names)| names.contains(&command.get_name()));
+    command.hide(!is_listed)
+}
+
+/// Parses the command line. The error is the help, or a usage error with a hint.
+pub(super) fn try_parse(arguments: &[OsString]) -> Result<Cli, Error> {
     Cli::try_parse_from(arguments).map_err(|error| match error.kind() {
         // Parse again with the template, so that other commands do not pay for rendering it.
         ErrorKind::DisplayHelp | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
@@ -86,13 +59,8 @@ fn template() -> String {
     let list = command.render_help().to_string();
     let bold = command.get_styles().get_header();
     let mut template = "{about-with-newline}\n{usage-heading} {usage}\n".to_owned();
-    for (heading, names) in GROUPS {
+    for (heading, names) in DESCRIBED {
         template.push_str(&format!("\n{bold}{heading}:{bold:#}\n"));
-        if *heading == OBJECTS {
-            template.push_str(&format!("  {}\n", names.join(", ")));
-            template.push_str("    Each has the subcommands list, get, apply and delete\n");
-            continue;
-        }
         for name in *names {
             let mut lines = list.lines().skip_while(|line| {
                 line.strip_prefix("  ").and_then(|entry| entry.split(' ').next()) != Some(*name)
@@ -103,6 +71,10 @@ fn template() -> String {
                 template.push('\n');
             }
         }
+    }
+    template.push_str(&format!("\n{bold}More:{bold:#}\n"));
+    for (_, names) in BRIEF {
+        template.push_str(&format!("  {}\n", names.join(", ")));
     }
     template.push_str(&format!("\n{bold}Options:{bold:#}\n"));
     template + "{options}{after-help}"
@@ -138,43 +110,43 @@ fn hint(parent: Option<&str>, word: &str) -> Option<String> {
         }
         (Some("check"), _) if word.contains(['.', '/']) => {
             return Some(format!(
-                "to validate a configuration, run `bellwether check config {word}`"
+                "to validate a configuration, run `bellwether config validate {word}`"
             ));
         }
         (None, "create") => "to monitor a URL or address, run `bellwether add URL`",
-        (None, "remove" | "rm") => "to delete a resource, run `bellwether delete ID`",
+        (None, "remove" | "rm") => "to delete a resource, run `bellwether resource delete ID`",
         (Some("describe" | "get"), _) => {
             "name one resource with one word: its ID, such as `endpoint:shop`, or its short name, such as `shop`"
         }
-        (Some("config"), "reload") => RELOAD,
+        (None, "edit") => "name the noun first, as in `bellwether resource edit ID`",
         (Some("reload"), _) => {
-            "`bellwether reload` reads the files that the node was started with; for another file, run \
+            "`bellwether config reload` reads the files that the node was started with; for another file, run \
              `bellwether config apply FILE`"
         }
         (Some("status"), _) => {
             return Some(format!("to show one resource, run `bellwether describe {word}`"));
         }
         (Some("silence"), _) => {
-            "run `bellwether silence add ID --for 1h`, `silence list` or `silence expire SILENCE`"
+            "run `bellwether silence create ID --for 1h`, `silence list` or `silence delete SILENCE`"
         }
         (None, "mute") => {
-            "to mute notifications, run `bellwether silence add ID --for 1h`; for planned work, run \
-             `bellwether maintenance add ID --for 1h`"
+            "to mute notifications, run `bellwether silence create ID --for 1h`; for planned work, run \
+             `bellwether maintenance create ID --for 1h`"
         }
         (None, "init") => {
             "`bellwether config init` prints a starter configuration, and `bellwether cluster init` creates a \
              cluster"
         }
-        (None, "validate") | (Some("config"), "check" | "validate") => {
-            "to validate a configuration, run `bellwether check config FILE`"
+        (None, "validate") | (Some("config"), "check") => {
+            "to validate a configuration, run `bellwether config validate FILE`"
         }
         (None, "list" | "ls") => "to list resources, run `bellwether get`",
         (None, "start" | "serve") => "to start a node, run `bellwether run`",
         (None, "logs") => {
-            "`bellwether events tail` follows health changes; the node writes its own log to standard error \
+            "`bellwether event tail` follows health changes; the node writes its own log to standard error \
              (with systemd, run `journalctl -u bellwether`)"
         }
-        (None, "ack") => "to acknowledge an incident, run `bellwether incidents ack NUMBER`",
+        (None, "ack") => "to acknowledge an incident, run `bellwether incident ack NAME`",
         (None, "apply") => "to apply a configuration, run `bellwether config apply FILE`",
         (None, "restore") => "to restore a backup, run `bellwether backup restore DIR-OR-URL`",
         _ => return None,
@@ -199,7 +171,7 @@ mod tests {
         let visible = command.get_subcommands().filter(|one| !one.is_hide_set());
         let mut visible: Vec<&str> = visible.map(clap::Command::get_name).collect();
         let mut grouped: Vec<&str> =
-            GROUPS.iter().flat_map(|(_, names)| names.iter().copied()).collect();
+            groups().flat_map(|(_, names)| names.iter().copied()).collect();
         visible.sort_unstable();
         grouped.sort_unstable();
         assert_eq!(grouped, visible);
@@ -210,12 +182,11 @@ mod tests {
         for (line, expected) in [("--help", 0), ("-h", 0), ("help", 0), ("", 2)] {
             let (code, help) = printed(line);
             assert_eq!(code, expected, "{help}");
-            for (heading, names) in GROUPS {
+            for (heading, names) in DESCRIBED {
                 let (_, rest) = help.split_once(&format!("\n{heading}:")).expect(heading);
                 let section = rest.split("\n\n").next().unwrap();
-                let indent = if *heading == OBJECTS { " " } else { "\n  " };
                 for name in *names {
-                    assert!(section.contains(&format!("{indent}{name}")), "{name}: {help}");
+                    assert!(section.contains(&format!("\n  {name}")), "{name}: {help}");
                 }
             }
             for part in ["Usage: bellwether", "Run a node", "--server", "Exit codes"] {
@@ -229,25 +200,25 @@ mod tests {
     fn guessed_commands_are_usage_errors_with_a_hint() {
         for (line, tip) in [
             ("create", "`bellwether add URL`"),
-            ("rm shop", "`bellwether delete ID`"),
-            ("mute shop", "`bellwether maintenance add"),
+            ("rm shop", "`bellwether resource delete ID`"),
+            ("mute shop", "`bellwether maintenance create"),
             ("describe endpoint shop", "`endpoint:shop`"),
             ("get endpoint shop", "`endpoint:shop`"),
             ("-o json status shop", "`bellwether describe shop`"),
-            ("config reload", "`bellwether reload`"),
+            ("edit shop", "`bellwether resource edit ID`"),
             ("reload my.yaml", "`bellwether config apply FILE`"),
-            ("silence shop", "`bellwether silence add"),
+            ("silence shop", "`bellwether silence create"),
             ("init", "`bellwether config init`"),
-            ("config check", "`bellwether check config FILE`"),
-            ("validate", "`bellwether check config FILE`"),
-            ("check my.yaml", "`bellwether check config my.yaml`"),
+            ("config check", "`bellwether config validate FILE`"),
+            ("validate", "`bellwether config validate FILE`"),
+            ("check my.yaml", "`bellwether config validate my.yaml`"),
             ("run my.yaml", "`bellwether run --config my.yaml`"),
             ("list", "`bellwether get`"),
             ("ls", "`bellwether get`"),
             ("start", "`bellwether run`"),
             ("serve", "`bellwether run`"),
-            ("logs", "`bellwether events tail`"),
-            ("ack 12", "`bellwether incidents ack"),
+            ("logs", "`bellwether event tail`"),
+            ("ack 12", "`bellwether incident ack"),
             ("apply my.yaml", "`bellwether config apply"),
             ("restore", "`bellwether backup restore"),
         ] {

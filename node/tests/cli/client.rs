@@ -303,7 +303,7 @@ fn recent_events_of_all_resources_end_with_the_newest() {
     let run = server.run(&["events", "list", "--since", "1h"]);
     let lines: Vec<&str> = run.stdout.lines().collect();
     assert!(lines[1].contains("host:a    transition  config"), "{run:?}");
-    assert!(lines[2].starts_with("2026-01-01T00:00:02.000Z  host:a    removed"), "{run:?}");
+    assert!(lines[2].starts_with("2026-01-01 00:00:02 UTC  host:a    removed"), "{run:?}");
     let run = server.run(&[
         "events", "list", "--type", "removed", "-l", "team=it", "--limit", "1", "-o", "name",
     ]);

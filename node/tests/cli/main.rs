@@ -10,5 +10,6 @@ mod offline;
 mod operate;
 mod replay;
 mod shortcuts;
+mod spellings;
 mod support;
 mod untrusted_server;

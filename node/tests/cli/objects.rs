@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use crate::support::{Canned, Server};
+use crate::support::{Canned, Server, command};
 
 #[test]
 fn output_of_get_can_be_applied_and_names_unreachable_nodes() {
@@ -21,6 +21,54 @@ fn output_of_get_can_be_applied_and_names_unreachable_nodes() {
     let request = server.requests().remove(1);
     let body = json!({"rules": group["rules"]}).to_string();
     assert!(request.starts_with("PUT ") && request.ends_with(&body), "{request}");
+}
+
+#[test]
+fn editor_saves_with_the_version_that_was_read_and_keeps_text_that_is_not_saved() {
+    let objective = json!({"name": "a", "target_percent": 99, "managed_by": "api", "version": "7"});
+    for (editor, status, code, writes, kept) in [
+        ("sed -i s/99/95/", 200, 0, 1, 0),
+        ("sed -i s/99/95/", 409, 1, 1, 1),
+        ("sed -i 's/99/[95/'", 200, 1, 0, 1),
+        ("true", 200, 0, 0, 0),
+        ("false", 200, 1, 0, 0),
+        ("", 200, 2, 0, 0),
+    ] {
+        let server = Server::start(vec![
+            ("/api/v1/objectives/a".to_owned(), Canned::json(&objective)),
+            (
+                "/api/v1/objectives/a?if_version=7".to_owned(),
+                Canned::json(&objective).status(status),
+            ),
+        ]);
+        let directory = tempfile::tempdir().unwrap();
+        let mut edit = command(&["objective", "edit", "a", "--server", server.url()]);
+        let run = edit.env("EDITOR", editor).env("TMPDIR", directory.path()).output().unwrap();
+        assert_eq!(run.status.code(), Some(code), "{editor}: {run:?}");
+        let sent = server.requests().split_off(1);
+        assert_eq!(sent.len(), writes, "{editor}: {sent:?}");
+        assert!(sent.iter().all(|put| put.ends_with(r#"{"target_percent":95}"#)), "{sent:?}");
+        assert_eq!(directory.path().read_dir().unwrap().count(), kept, "{editor}: {run:?}");
+    }
+}
+
+#[test]
+fn edit_names_the_file_that_owns_an_object() {
+    let group = json!({"name": "a", "managed_by": "config", "declared_in": "conf.d/a.yaml"});
+    let server = Server::start(vec![("/api/v1/rule-groups/a".to_owned(), Canned::json(&group))]);
+    let run = server.run(&["rule", "edit", "a", "--set", "interval=1m"]);
+    assert!(run.code == 1 && run.stderr.contains("declared in conf.d/a.yaml"), "{run:?}");
+}
+
+#[test]
+fn selector_deletes_nothing_if_it_is_empty_or_includes_a_resource_of_a_file() {
+    let rows = json!([{"resource_id": "host:a", "managed_by": "api"}, {"resource_id": "host:b", "managed_by": "config"}]);
+    let path = "/api/v1/infrastructure/resources?fields=resource_id%2Cname%2Cmanaged_by&limit=5000&labels=a%3Db";
+    let server = Server::start(vec![(path.to_owned(), Canned::json(&rows))]);
+    assert_eq!(server.run(&["resource", "delete", "-l", "", "--yes"]).code, 2);
+    let run = server.run(&["resource", "delete", "-l", "a=b", "--yes"]);
+    assert!(run.code == 1 && run.stderr.contains("host:b is declared in"), "{run:?}");
+    assert_eq!(server.requests().len(), 1);
 }
 
 #[test]

@@ -12,15 +12,17 @@ fn route(path: &str, body: &Value) -> (String, Canned) {
 
 /// Starts a node that has these resources, and none with the id `shop`.
 fn node_with(ids: &[&str], mut routes: Vec<(String, Canned)>) -> Server {
-    let rows: Value = ids.iter().map(|id| json!({"resource_id": id})).collect();
-    routes.push(route(&format!("{RESOURCES}?fields=resource_id&limit=5000"), &rows));
+    let rows: Value =
+        ids.iter().map(|id| json!({"resource_id": id, "name": "Büro Köln"})).collect();
+    routes.push(route(&format!("{RESOURCES}?fields=resource_id%2Cname&limit=5000"), &rows));
     routes.push((format!("{RESOURCES}/shop"), Canned::empty(404)));
     routes.push(route("/api/v1/why-not/shop", &json!({})));
+    routes.push(route("/api/v1/why-not/B%C3%BCro%20K%C3%B6ln", &json!({})));
     Server::start(routes)
 }
 
 #[test]
-fn every_command_resolves_a_short_name() {
+fn every_command_resolves_a_short_name_and_a_display_name() {
     for command in [
         &["describe", "shop"][..],
         &["get", "shop"],
@@ -32,15 +34,22 @@ fn every_command_resolves_a_short_name() {
         &["impact", "shop"],
         &["pause", "shop"],
         &["resume", "shop"],
+        &["resource", "edit", "shop"],
+        &["resource", "delete", "shop"],
+        &["silence", "create", "shop"],
         &["causes", "--since", "1h", "--resource", "shop"],
         &["maintenance", "add", "m", "shop", "--for", "1h", "--yes"],
     ] {
-        let server = node_with(&["endpoint:shop"], Vec::new());
-        server.run(command);
-        let last = server.requests().pop().unwrap().replace("%3A", ":");
-        assert!(last.contains("endpoint:shop"), "{command:?}: {last}");
-        let run = node_with(&["endpoint:shop", "pod:a:b:shop"], Vec::new()).run(command);
-        assert!(run.code == 1 && run.stderr.contains("endpoint:shop, pod:a:b:shop"), "{run:?}");
+        for name in ["shop", "Büro Köln"] {
+            let command: Vec<&str> =
+                command.iter().map(|word| if *word == "shop" { name } else { word }).collect();
+            let server = node_with(&["endpoint:shop"], Vec::new());
+            server.run(&command);
+            let last = server.requests().pop().unwrap().replace("%3A", ":");
+            assert!(last.contains("endpoint:shop"), "{command:?}: {last}");
+            let run = node_with(&["endpoint:shop", "pod:a:b:shop"], Vec::new()).run(&command);
+            assert!(run.code == 1 && run.stderr.contains("endpoint:shop, pod:a:b:shop"), "{run:?}");
+        }
     }
 }
 
@@ -63,7 +72,7 @@ fn window_for_a_lone_resource_gets_a_generated_name() {
     let server = node_with(&["endpoint:shop"], vec![window]);
     let starts = "2099-01-31T23:00:00+01:00";
     let run = server.run(&["maintenance", "add", "shop", "--starts", starts, "--for", "1h", "-y"]);
-    let expected = format!("{name} is scheduled until 2099-01-31T23:00:00.000Z");
+    let expected = format!("{name} is scheduled until 2099-01-31 23:00:00 UTC");
     assert!(run.stdout.starts_with(&expected), "{run:?}");
     assert!(server.requests().pop().unwrap().contains("[\"endpoint:shop\"]"));
 }
@@ -77,6 +86,31 @@ fn the_first_of_several_resources_is_not_taken_for_the_name_of_the_window() {
         let sent = server.requests().pop().unwrap();
         assert!(sent.contains(r#"["endpoint:shop","endpoint:wiki"]"#), "{sent}");
     }
+}
+
+#[test]
+fn incident_is_acknowledged_by_name_only_if_that_is_unique() {
+    let incident = |id: u64, cause: &str| json!({"id": id, "cause": cause, "title": cause});
+    let open = json!([incident(7, "host:vpn"), incident(8, "host:db"), incident(9, "database:db")]);
+    let server = Server::start(vec![
+        route("/api/v1/incidents?open=true&limit=1000", &open),
+        route("/api/v1/incidents/7/acknowledgement", &open[0]),
+    ]);
+    assert_eq!(server.run(&["incident", "ack", "vpn", "-o", "name"]).stdout, "7\n");
+    for (name, error) in [("db", "8  host:db\n  9  database:db"), ("pn", "no open incident")] {
+        let run = server.run(&["incident", "ack", name]);
+        assert!(run.code == 1 && run.stderr.contains(error), "{run:?}");
+    }
+}
+
+#[test]
+fn times_are_printed_in_the_local_time_zone() {
+    let tokens = json!([{"id": "a1", "expires_at": "2027-07-01T10:00:00.123Z"}]);
+    let server = Server::start(vec![route("/api/v1/tokens", &tokens)]);
+    let mut list = crate::support::command(&["token", "list", "--server", server.url()]);
+    let table =
+        String::from_utf8(list.env("TZ", "Europe/Berlin").output().unwrap().stdout).unwrap();
+    assert!(table.ends_with("2027-07-01 12:00:00 CEST\n"), "{table}");
 }
 
 #[test]

@@ -41,6 +41,7 @@ pub(crate) fn command(arguments: &[&str]) -> Command {
     }
     // Never query this machine's container runtimes.
     command.env("DOCKER_HOST", "unix:///nonexistent/docker.sock");
+    command.env("TZ", "UTC").env_remove("VISUAL").env_remove("EDITOR");
     command.env("XDG_STATE_HOME", "/nonexistent");
     command.env("KUBECONFIG", "/nonexistent/kubeconfig");
     // The tests use plain HTTP, which must work without trusted CA certificates.

@@ -1,4 +1,4 @@
-//! `bellwether incidents stats`.
+//! `bellwether incident stats`.
 
 use api_types::alerting::StatisticsView;
 use clap::Args;
@@ -11,13 +11,14 @@ use crate::{
     error::{CliError, Verdict},
     output::{Output, note},
     rows::{dash, decode, or_dash},
+    short_names::display,
     table::TableView,
 };
 
-/// `bellwether incidents stats`.
+/// `bellwether incident stats`.
 #[derive(Debug, Clone, Args)]
 #[command(
-    after_help = "Example:\n  bellwether incidents stats --month 2027-01 --time-zone Europe/Berlin"
+    after_help = "Example:\n  bellwether incident stats --month 2027-01 --time-zone Europe/Berlin"
 )]
 pub struct StatisticsArgs {
     /// Month in which the incidents started [default: this month]
@@ -55,8 +56,11 @@ pub(crate) async fn run(
     let mut teams = Vec::new();
     for item in &statistics.items {
         let team = dash(item.team.as_deref().unwrap_or_default());
-        let noisiest: Vec<_> =
-            item.noisiest.iter().map(|one| format!("{} ({})", one.cause, one.pages)).collect();
+        let noisiest: Vec<_> = item
+            .noisiest
+            .iter()
+            .map(|one| format!("{} ({})", display(&statistics.names, &one.cause), one.pages))
+            .collect();
         table.push([
             team.clone(),
             item.incidents.to_string(),

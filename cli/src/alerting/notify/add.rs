@@ -1,17 +1,23 @@
-//! `bellwether notify add`: builds a receiver from a URL. Errors never quote the URL, which is usually the secret.
+//! `bellwether receiver create`: builds a receiver from a URL. Errors never quote the URL, which is usually the secret.
 
-use std::io::Read;
+use std::{io::Read, path::PathBuf};
 
+use alerts::Matchers;
 use clap::Args;
 use model::decode::nearest;
-use reqwest::{Method, Url};
+use reqwest::Url;
 use serde_json::{Value, json};
 
-use super::PATH;
 use crate::{
-    client::{Client, Query},
+    alerting::matcher_texts,
+    args::matchers,
+    client::Client,
     error::{CliError, Verdict},
-    objects::note_problems,
+    objects::{
+        self, ApplyArgs,
+        kind::RECEIVER,
+        store::{self, ABSENT, Change},
+    },
     output::Output,
 };
 
@@ -27,16 +33,17 @@ const SERVICES: [(&str, &str); 7] = [
     ("ntfy.sh", "ntfy"),
 ];
 
-/// `bellwether notify add`.
+/// `bellwether receiver create`.
 #[derive(Debug, Clone, Default, Args)]
 #[command(
-    after_help = "Examples:\n  bellwether notify add me https://ntfy.sh/TOPIC\n  bellwether notify add shop - --match team=shop < slack.url\n  bellwether notify add pager --kind pagerduty --set routing_key=KEY"
+    after_help = "Examples:\n  bellwether receiver create me https://ntfy.sh/TOPIC\n  bellwether receiver create shop - -l team=shop < slack.url\n  bellwether receiver create pager --kind pagerduty --set routing_key=KEY"
 )]
 pub struct AddArgs {
     /// Receiver name
-    name: String,
+    #[arg(required_unless_present = "file")]
+    name: Option<String>,
     /// URL of a webhook or an ntfy topic; `-` reads it from standard input
-    #[arg(required_unless_present = "kind")]
+    #[arg(required_unless_present_any = ["kind", "file"])]
     url: Option<String>,
     /// Kind of receiver, such as slack [default: from the URL's host, or else webhook]
     #[arg(long)]
@@ -45,11 +52,18 @@ pub struct AddArgs {
     #[arg(long, value_name = "KEY=VALUE")]
     set: Vec<String>,
     /// Only alerts whose labels match, such as team=shop; repeatable
-    #[arg(long = "match", value_name = "MATCHER")]
+    #[arg(short = 'l', long, value_name = "SELECTOR", value_parser = matchers)]
+    selector: Vec<Matchers>,
+    /// The former spelling of --selector
+    #[arg(long = "match", hide = true, value_name = "MATCHER")]
     matchers: Vec<String>,
     /// Replace the receiver if it exists
     #[arg(long)]
     replace: bool,
+    /// YAML or JSON file with the receiver instead; - for standard input
+    #[arg(short, long, value_name = "FILE",
+        conflicts_with_all = ["url", "kind", "set", "selector", "matchers", "replace"])]
+    file: Option<PathBuf>,
 }
 
 pub(super) async fn run(
@@ -57,16 +71,20 @@ pub(super) async fn run(
     client: &Client,
     output: &Output,
 ) -> Result<Verdict, CliError> {
+    if let Some(file) = &args.file {
+        let args = ApplyArgs::create_only(args.name.clone(), file);
+        return objects::apply(&RECEIVER, &args, client, output).await;
+    }
+    let name = args.name.as_deref().expect("clap requires a name or a file");
     let (kind, settings) = integration(args).map_err(CliError::Failed)?;
-    let body = json!({format!("{kind}_configs"): [settings], "matchers": args.matchers});
-    let query = Query::from_iter((!args.replace).then(|| ("if_version", "none".to_owned())));
-    let name = args.name.as_str();
-    let json = client.apply(Method::PUT, (&PATH, &[name]), &query, &body).await?.body;
+    let matchers = [matcher_texts(&args.selector), args.matchers.clone()].concat();
+    let body = json!({format!("{kind}_configs"): [settings], "matchers": matchers});
+    let change = Change::new(name, body, (!args.replace).then_some(ABSENT));
+    let json = store::put(&RECEIVER, &change, client).await?;
     let text = format!(
-        "Saved the {kind} receiver {name}. To test it, run `bellwether notify test {name}`.\n"
+        "Saved the {kind} receiver {name}. To test it, run `bellwether receiver test {name}`.\n"
     );
     output.show(&json, |_| vec![name.to_owned()], |_| text)?;
-    note_problems(&json);
     Ok(Verdict::Good)
 }
 

@@ -24,7 +24,7 @@ fn command_definition_is_valid_and_every_command_has_an_example() {
         let leaf = command.get_subcommands().next().is_none();
         let help = command.get_after_help().map(ToString::to_string).unwrap_or_default();
         assert!(!leaf || help.contains("Example"), "{}", command.get_name());
-        waiting.extend(command.get_subcommands().cloned());
+        waiting.extend(command.get_subcommands().filter(|one| !one.is_hide_set()).cloned());
     }
 }
 
@@ -103,7 +103,14 @@ fn every_kind_of_object_has_the_same_verbs_and_its_own_examples() {
     for noun in
         "rule receiver schedule objective scrape-job status-page dashboard secret".split(' ')
     {
-        for verb in ["list -o json", "get a", "apply a -f - --if-version none", "delete a"] {
+        for verb in [
+            "list -o json",
+            "get a",
+            "apply a -f - --if-version none",
+            "delete a",
+            "edit a",
+            "export",
+        ] {
             parse(&format!("bellwether {noun} {verb}")).unwrap();
         }
         let apply = root.find_subcommand(noun).unwrap().find_subcommand("apply").unwrap();
@@ -146,7 +153,7 @@ fn completion_scripts_are_printed_unchanged() {
 #[test]
 fn action_runs_can_be_filtered_by_every_state() {
     let root = Cli::command();
-    let subcommands = root.find_subcommand("actions").unwrap().get_subcommands();
+    let subcommands = root.find_subcommand("action").unwrap().get_subcommands();
     let mut arguments = subcommands.flat_map(clap::Command::get_arguments);
     let state = arguments.find(|argument| argument.get_id() == "state").unwrap();
     let values = state.get_possible_values();

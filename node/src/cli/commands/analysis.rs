@@ -1,4 +1,4 @@
-//! The analysis commands. Those that decode the types of `analyzer` are implemented here.
+//! `bellwether report`. The reports that decode the types of `analyzer` are implemented here.
 
 mod anomalies;
 mod forecast;
@@ -7,18 +7,26 @@ mod series;
 
 use clap::Subcommand;
 use cli::{
+    alerting::uptime,
+    args::CoverageArgs,
     causes,
     client::Client,
-    doctor,
+    cost, coverage, doctor,
     error::{CliError, Verdict},
     impact,
     output::Output,
-    recommend,
+    recommend, short_names,
 };
 
-/// The top-level commands that query a node's analysis.
+/// `bellwether report`.
 #[derive(Debug, Subcommand)]
-pub(crate) enum AnalysisCommand {
+pub(crate) enum ReportCommand {
+    /// Show the uptime of resources, and how much of the period was monitored
+    Uptime(uptime::UptimeArgs),
+    /// Show how many scheduled checks ran, and why others were missed
+    Coverage(CoverageArgs),
+    /// Show cloud cost by owner, resource or day, and list wasted spend
+    Cost(cost::CostArgs),
     /// Show what runs out first: disks, memory, connections, ports and quotas
     Forecast(forecast::ForecastArgs),
     /// List unusual metrics, and replicas that differ from their peers
@@ -30,24 +38,33 @@ pub(crate) enum AnalysisCommand {
     /// Recommend requests and instance sizes, and list signs of coming failure
     Recommend(recommend::RecommendArgs),
     /// Show how accurate past forecasts and anomalies were
-    #[command(after_help = "Example:\n  bellwether scorecard")]
+    #[command(after_help = "Example:\n  bellwether report scorecard")]
     Scorecard,
     /// List blind spots in the monitoring, with a score and a fix for each
     Doctor(doctor::DoctorArgs),
 }
 
 pub(crate) async fn run(
-    command: AnalysisCommand,
+    command: ReportCommand,
     client: &Client,
     output: &Output,
 ) -> Result<Verdict, CliError> {
     match command {
-        AnalysisCommand::Forecast(args) => forecast::run(args, client, output).await,
-        AnalysisCommand::Anomalies(args) => anomalies::run(args, client, output).await,
-        AnalysisCommand::Causes(args) => causes::run(args, client, output).await,
-        AnalysisCommand::Impact(args) => impact::run(args, client, output).await,
-        AnalysisCommand::Recommend(args) => recommend::run(args, client, output).await,
-        AnalysisCommand::Scorecard => scorecard::run(client, output).await,
-        AnalysisCommand::Doctor(args) => doctor::run(args, client, output).await,
+        ReportCommand::Uptime(mut args) => {
+            short_names::resolve(args.id.as_mut_slice(), client).await?;
+            uptime::run(&args, client, output).await
+        }
+        ReportCommand::Coverage(mut args) => {
+            short_names::resolve(args.id.as_mut_slice(), client).await?;
+            coverage::run(&args, client, output).await
+        }
+        ReportCommand::Cost(args) => cost::run(&args, client, output).await,
+        ReportCommand::Forecast(args) => forecast::run(args, client, output).await,
+        ReportCommand::Anomalies(args) => anomalies::run(args, client, output).await,
+        ReportCommand::Causes(args) => causes::run(args, client, output).await,
+        ReportCommand::Impact(args) => impact::run(args, client, output).await,
+        ReportCommand::Recommend(args) => recommend::run(args, client, output).await,
+        ReportCommand::Scorecard => scorecard::run(client, output).await,
+        ReportCommand::Doctor(args) => doctor::run(args, client, output).await,
     }
 }

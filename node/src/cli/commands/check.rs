@@ -1,7 +1,11 @@
-//! `bellwether check config`.
+//! `bellwether config validate`.
 
-use std::{collections::BTreeMap, path::Path};
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+};
 
+use clap::Args;
 use cli::{
     args::Format,
     error::{CliError, Verdict},
@@ -13,7 +17,6 @@ use configuration::validate_applied;
 use serde_json::{Value, json};
 
 use crate::{
-    cli::args::CheckCommand,
     config::{BUILD, Config, ConfigInputs, ConfigProblem, Draft, InvalidConfig, schema},
     run::ServerCert,
 };
@@ -21,14 +24,29 @@ use crate::{
 /// The maximum number of remarks in text output.
 const MAX_SHOWN_REMARKS: usize = 20;
 
+/// `bellwether config validate`.
+#[derive(Debug, Args)]
+#[command(
+    after_help = "Examples:\n  bellwether config validate bellwether.yaml\n  bellwether config validate bellwether.yaml -o json    machine-readable output\n  bellwether config validate shared.yaml --applied      a file for `config apply`\n  bellwether config validate n1.yaml --syntax-only      in CI, without the keys and certificates\n  bellwether config validate --schema                   print the JSON Schema for editors"
+)]
+pub(crate) struct ValidateArgs {
+    /// Configuration file; the conf.d/*.yaml next to it and the environment are also read
+    #[arg(value_name = "FILE", required_unless_present = "schema")]
+    file: Option<PathBuf>,
+    /// Print the JSON Schema of the configuration
+    #[arg(long, conflicts_with = "file")]
+    schema: bool,
+    /// Validate the file as `config apply` would
+    #[arg(long, conflicts_with = "schema")]
+    applied: bool,
+    /// Only warn about unreadable keys and certificates, and about names that the cluster may store
+    #[arg(long, conflicts_with = "schema")]
+    syntax_only: bool,
+}
+
 /// Validates a file, or prints the schema.
-pub(crate) fn run(command: &CheckCommand, output: &Output) -> Result<Verdict, CliError> {
-    let (file, schema, applied, syntax_only) = match command {
-        CheckCommand::Config { file, schema, applied, syntax_only } => {
-            (file, *schema, *applied, *syntax_only)
-        }
-        CheckCommand::Files(files) => return files.run(output),
-    };
+pub(crate) fn run(args: &ValidateArgs, output: &Output) -> Result<Verdict, CliError> {
+    let ValidateArgs { ref file, schema, applied, syntax_only } = *args;
     match file {
         Some(file) if applied && !schema => check_applied(file, syntax_only, output),
         Some(file) if !schema => check(file, syntax_only, output),
@@ -43,11 +61,11 @@ pub(crate) fn run(command: &CheckCommand, output: &Output) -> Result<Verdict, Cl
 
 /// Returns true if the cluster may well store what a reference names. That is rare for a receiver, and for a name that
 /// is close to a local one.
-fn may_be_stored(problem: &ConfigProblem) -> bool {
+pub(super) fn may_be_stored(problem: &ConfigProblem) -> bool {
     problem.key.ends_with("secret") && !problem.detail.contains("did you mean")
 }
 
-fn as_warning(mut problem: ConfigProblem) -> ConfigProblem {
+pub(super) fn as_warning(mut problem: ConfigProblem) -> ConfigProblem {
     problem.detail.push_str("; this is valid only if the cluster stores it");
     problem
 }

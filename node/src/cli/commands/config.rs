@@ -9,6 +9,8 @@ use std::path::PathBuf;
 use clap::Subcommand;
 use cli::config::{ApplyArgs, ApplyOptions};
 
+use super::check::ValidateArgs;
+
 /// `bellwether config`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum ConfigCommand {
@@ -21,6 +23,11 @@ pub(crate) enum ConfigCommand {
         #[arg(long, value_name = "DIR", default_value = "./data")]
         data_dir: String,
     },
+    /// Validate a configuration, and print every problem with its file, line and key
+    Validate(ValidateArgs),
+    /// Make the running nodes reload their configuration files; an invalid file changes nothing
+    #[command(after_help = "Example:\n  bellwether config reload")]
+    Reload,
     /// Print the Kubernetes definitions of the custom resources Check and MaintenanceWindow
     #[cfg(feature = "kubernetes")]
     #[command(after_help = "Example:\n  bellwether config crds | kubectl apply -f -")]
@@ -36,7 +43,7 @@ pub(crate) enum ConfigCommand {
     Apply(ApplyArgs),
     /// Print everything that was made in the browser or over the API as a file, without the values of secrets
     #[command(
-        after_help = "Example:\n  bellwether config export > conf.d/shop.yaml && bellwether reload\n\nA file that declares these resources and objects takes them over, with their history. Write each export to a new file, because it omits what files already declare."
+        after_help = "Example:\n  bellwether config export > conf.d/shop.yaml && bellwether config reload\n\nA file that declares these resources and objects takes them over, with their history. Write each export to a new file, because it omits what files already declare."
     )]
     Export,
     /// List the retained configuration versions, newest first

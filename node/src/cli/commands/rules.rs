@@ -1,4 +1,4 @@
-//! The commands that read rule and route files: `check rules`, `check routes`, `test rules` and `route test`.
+//! The commands that read rule and route files: `rule validate`, `route validate`, `rule test` and `route test`.
 
 use std::path::{Path, PathBuf};
 
@@ -8,6 +8,7 @@ use cli::{
     alerting::{lines, texts},
     client::Client,
     error::{CliError, Verdict},
+    objects::Verb,
     output::Output,
     route::{self, RouteCommand},
     text::counted,
@@ -15,37 +16,63 @@ use cli::{
 use pager::Alertmanager;
 use serde_json::json;
 
-use super::check::{report_invalid, warn};
+use super::check::{as_warning, may_be_stored, report_invalid, warn};
 use crate::config::{
     Config, ConfigInputs, ConfigProblem, InvalidConfig, document, document_with_warnings,
 };
 
-/// The subcommands of `bellwether check` other than `config`.
+/// `bellwether rule`.
 #[derive(Debug, Clone, Subcommand)]
-pub(crate) enum CheckFiles {
+pub(crate) enum RuleCommand {
+    #[command(flatten)]
+    Verb(Verb),
     /// Validate Prometheus rule files, and print every problem with its file, line and key
-    #[command(after_help = "Example:\n  bellwether check rules rules/*.yml")]
-    Rules {
+    #[command(after_help = "Example:\n  bellwether rule validate rules/*.yml")]
+    Validate {
         /// Rule files
         #[arg(value_name = "FILE", required = true)]
         files: Vec<PathBuf>,
     },
+    /// Run rule unit tests in the format of `promtool test rules`
+    #[command(after_help = "Example:\n  bellwether rule test tests/*.yml")]
+    Test {
+        /// Test files
+        #[arg(value_name = "FILE", required = true)]
+        files: Vec<PathBuf>,
+    },
+}
+
+/// `bellwether route`.
+#[derive(Debug, Clone, Subcommand)]
+pub(crate) enum RouteVerb {
     /// Validate an Alertmanager configuration and its templates
-    #[command(after_help = "Example:\n  bellwether check routes alertmanager.yml")]
-    Routes {
+    #[command(after_help = "Example:\n  bellwether route validate alertmanager.yml")]
+    Validate {
         /// Alertmanager configuration file
         #[arg(value_name = "FILE")]
         file: PathBuf,
     },
+    #[command(flatten)]
+    Test(RouteCommand),
+}
+
+/// The files to validate, which are also subcommands of the former `bellwether check`.
+#[derive(Debug, Clone, Subcommand)]
+pub(crate) enum CheckFiles {
+    /// Former name of `rule validate`
+    Rules {
+        #[arg(value_name = "FILE", required = true)]
+        files: Vec<PathBuf>,
+    },
+    /// Former name of `route validate`
+    Routes { file: PathBuf },
 }
 
 /// `bellwether test`.
 #[derive(Debug, Clone, Subcommand)]
 pub(crate) enum TestCommand {
-    /// Run rule unit tests in the format of `promtool test rules`
-    #[command(after_help = "Example:\n  bellwether test rules tests/*.yml")]
+    /// Former name of `rule test`
     Rules {
-        /// Test files
         #[arg(value_name = "FILE", required = true)]
         files: Vec<PathBuf>,
     },
@@ -62,14 +89,21 @@ pub(crate) async fn test_route(
     output: &Output,
 ) -> Result<Verdict, CliError> {
     let RouteCommand::Test { file, .. } = command;
-    match routes(file) {
-        Ok((read, _)) => route::run(command, &read.routing, client, output).await,
+    match routes(file, |_| true) {
+        Ok((read, warnings)) => {
+            warn(&warnings, output);
+            route::run(command, &read.routing, client, output).await
+        }
         Err(invalid) => report_invalid(file, &invalid, output),
     }
 }
 
 /// Loads the routes of an Alertmanager's or a node's configuration, and returns them with their warnings.
-fn routes(file: &Path) -> Result<(Alertmanager, Vec<ConfigProblem>), InvalidConfig> {
+/// `is_tolerated` decides on each name that only the cluster can resolve.
+fn routes(
+    file: &Path,
+    is_tolerated: fn(&ConfigProblem) -> bool,
+) -> Result<(Alertmanager, Vec<ConfigProblem>), InvalidConfig> {
     let mut read = Alertmanager::default();
     let mut is_main_file = false;
     let (problems, warnings) = document_with_warnings(file, &mut |root| {
@@ -78,7 +112,11 @@ fn routes(file: &Path) -> Result<(Alertmanager, Vec<ConfigProblem>), InvalidConf
     });
     if is_main_file {
         let inputs = ConfigInputs { file: Some(file.to_owned()), ..ConfigInputs::default() };
-        let Config { shared, warnings, .. } = Config::load(&inputs)?;
+        let (Config { shared, mut warnings, .. }, unresolved) = Config::load_offline(&inputs)?;
+        if !unresolved.iter().all(is_tolerated) {
+            return Err(InvalidConfig::new(unresolved));
+        }
+        warnings.extend(unresolved.into_iter().map(as_warning));
         let dispatch = shared.settings.alerts.dispatch.clone();
         read.routing = dispatch.routing;
         read.receivers = dispatch.receivers.into_keys().map(|name| (name, Vec::new())).collect();
@@ -108,7 +146,8 @@ impl CheckFiles {
             ),
             Self::Routes { file } => (
                 std::slice::from_ref(file),
-                routes(file).map(|(read, warnings)| ("receiver", read.receivers.len(), warnings)),
+                routes(file, may_be_stored)
+                    .map(|(read, warnings)| ("receiver", read.receivers.len(), warnings)),
             ),
         };
         let name =
@@ -146,10 +185,7 @@ fn suite(file: &Path) -> Result<(Suite, Vec<Group>), InvalidConfig> {
     Ok((suite, groups(&found.map_err(invalid)?.concat())?))
 }
 
-pub(crate) fn test(
-    TestCommand::Rules { files }: &TestCommand,
-    output: &Output,
-) -> Result<Verdict, CliError> {
+pub(crate) fn test(files: &[PathBuf], output: &Output) -> Result<Verdict, CliError> {
     let (mut results, mut report, mut failed) = (Vec::new(), Vec::new(), 0);
     for file in files {
         let (suite, groups) = match suite(file) {

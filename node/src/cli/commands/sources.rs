@@ -1,4 +1,4 @@
-//! `bellwether sources --dry-run`: shows what the sources of a file would discover and cost.
+//! `bellwether source list --dry-run`: shows what the sources of a file would discover and cost.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -39,18 +39,28 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(600);
 
-/// `bellwether sources`.
+/// `bellwether source list`.
 #[derive(Debug, Clone, Args)]
 #[command(
-    after_help = "Examples:\n  bellwether sources                                    the state and daily API cost of each source\n  bellwether sources --dry-run --config my.yaml         test the sources of a file without running a node"
+    after_help = "Examples:\n  bellwether source list                                    the state and daily API cost of each source\n  bellwether source list --dry-run --config my.yaml         test the sources of a file without running a node"
 )]
 pub(crate) struct SourcesArgs {
     /// Run discovery once locally, with this shell's credentials, without a node and without billable API calls
-    #[arg(long, requires = "config")]
+    #[arg(long, global = true, requires = "config")]
     pub(crate) dry_run: bool,
     /// Configuration file with the sources to test
-    #[arg(short, long, value_name = "FILE", requires = "dry_run")]
+    #[arg(short, long, global = true, value_name = "FILE", requires = "dry_run")]
     config: Option<PathBuf>,
+    /// The only verb, which may be left out.
+    #[command(subcommand)]
+    _verb: Option<SourceVerb>,
+}
+
+#[derive(Debug, Clone, clap::Subcommand)]
+enum SourceVerb {
+    /// List discovery sources and their state; exits 1 if one is failing
+    #[command(after_help = "Example:\n  bellwether source list --dry-run --config my.yaml")]
+    List,
 }
 
 /// The ids of the resources that a source has reported.

@@ -4,7 +4,7 @@
 use clap::{Arg, Command, CommandFactory};
 
 use super::markdown::{cell, code_block};
-use crate::cli::{args::Cli, help::GROUPS};
+use crate::cli::{args::Cli, help::groups};
 
 const HEAD: &str = "# Command reference
 
@@ -21,7 +21,7 @@ pub(super) fn page() -> String {
     let mut text = HEAD.to_owned() + &after_help(&root);
     text += &format!("\n## {COMMON}\n\nEvery command accepts these options.\n");
     text += &options(&root, true);
-    for (title, names) in GROUPS {
+    for (title, names) in groups() {
         text += &format!("\n## {title}\n");
         for command in names.iter().filter_map(|name| root.find_subcommand(name)) {
             text += &section(command, "bellwether");
@@ -138,7 +138,7 @@ mod tests {
     fn every_command_and_common_option_is_listed_once() {
         let (page, root) = (page(), Cli::command());
         let visible = root.get_subcommands().filter(|command| !command.is_hide_set());
-        for name in visible.map(Command::get_name).chain(["events list"]) {
+        for name in visible.map(Command::get_name).chain(["event list"]) {
             assert_eq!(page.matches(&format!("\n### bellwether {name}\n")).count(), 1, "{name}");
         }
         assert_eq!(page.matches("| `--server <URL>` |").count(), 1);

@@ -19,7 +19,7 @@ const RECEIVER: &str = "receivers[].";
 const HEAD: &str = "# Configuration reference
 
 `bellwether explain SECTION[.KEY]` prints any part of this page, such as `history`, `node.memory_limit` or `slack`.
-`bellwether check config --schema` prints the JSON Schema. In a key's path, `[]` stands for each item of a list and `*`
+`bellwether config validate --schema` prints the JSON Schema. In a key's path, `[]` stands for each item of a list and `*`
 for each name in a map. A required key is required only if its parent is present. A relative file path starts at the
 directory of the main configuration file. The keys of checks, sources and sinks are in [checks.md](checks.md).
 `make fix` generates this page.

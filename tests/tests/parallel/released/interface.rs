@@ -17,6 +17,9 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 const VERSIONS: [&str; 2] = ["0.2.0", "0.3.0"];
+/// The flags that have a new name, and that the help no longer lists.
+const HIDDEN_FLAGS: [&str; 3] =
+    ["bellwether notify add --match", "bellwether query --range", "bellwether route test --past"];
 
 /// The parts of the configuration schema and of OpenAPI that need the cloud features: an object and its keys.
 const CLOUD_PARTS: [(&str, &[&str]); 5] = [
@@ -260,9 +263,15 @@ fn the_binary_keeps_the_released_commands_flags_and_configuration_keys() -> Resu
                 new.insert(stdout(&node, &arguments)?)
             }
         };
-        // A removed subcommand could pass as an argument of its parent, whose usage is then printed.
-        let exists = help.contains(&format!("Usage: {command}"));
-        if !exists || !option.is_empty() && !has_option(help, option.trim_start()) {
+        // A removed subcommand could pass as an argument of its parent, whose usage is then printed. An alias prints
+        // the usage of its new name, which has as many words.
+        let usage = help.split_once("Usage: ").context("no usage")?.1.split([' ', '\n']);
+        let names = usage.take_while(|word| word.starts_with(|c: char| c.is_ascii_lowercase()));
+        let exists = names.count() == command.split(' ').count();
+        if exists && HIDDEN_FLAGS.contains(&line.as_str()) {
+            // An unknown flag is an error even before `--help`.
+            stdout(&node, &line.split(' ').skip(1).chain(["1h", "--help"]).collect::<Vec<_>>())?;
+        } else if !exists || !option.is_empty() && !has_option(help, option.trim_start()) {
             missing.push(line.clone());
         }
     }

@@ -20,7 +20,7 @@ const PASSWORD: &str = "correct horse battery";
 const NOTE: &str = "Restarted the payment worker";
 
 /// Starts three nodes, and returns an admin's token. With authentication, the harness cannot bootstrap them over HTTP.
-async fn launch(cluster: &mut Cluster) -> Result<String> {
+pub(super) async fn launch(cluster: &mut Cluster) -> Result<String> {
     cluster.nodes.iter_mut().try_for_each(Node::start_process)?;
     let formation = cluster.formation;
     let first = &cluster.nodes[0];

@@ -1,4 +1,4 @@
-//! `bellwether anomalies`.
+//! `bellwether report anomalies`.
 
 use analyzer::view::{AnomaliesView, AnomalyView};
 use clap::Args;
@@ -15,10 +15,10 @@ use model::{Millis, ResourceId, WallTime, selector::Selector};
 
 use super::series::{amounts, note_limit, note_progress, subject};
 
-/// `bellwether anomalies`.
+/// `bellwether report anomalies`.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Examples:\n  bellwether anomalies\n  bellwether anomalies endpoint:shop --since 7d\n  bellwether anomalies -l team=shop -o json"
+    after_help = "Examples:\n  bellwether report anomalies\n  bellwether report anomalies endpoint:shop --since 7d\n  bellwether report anomalies -l team=shop -o json"
 )]
 pub(crate) struct AnomaliesArgs {
     /// Resource ID, or a unique short name

@@ -1,4 +1,4 @@
-//! `bellwether forecast`: what runs out first, or the expected values of one series.
+//! `bellwether report forecast`: what runs out first, or the expected values of one series.
 
 use analyzer::{
     bands::BaselineView,
@@ -18,10 +18,10 @@ use model::{Millis, ResourceId, WallTime, selector::Selector};
 
 use super::series::{amounts, note_limit, note_progress, subject};
 
-/// `bellwether forecast`.
+/// `bellwether report forecast`.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Examples:\n  bellwether forecast                                     everything, the earliest first\n  bellwether forecast --within 30d --kind disk            disks that fill within a month\n  bellwether forecast host:n1                             one resource\n  bellwether forecast host:n1 --metric cpu_usage_percent  its next 24 hours\n  bellwether forecast --query 'sum(rate(orders_total[5m]))' --horizon 7d"
+    after_help = "Examples:\n  bellwether report forecast                                     everything, the earliest first\n  bellwether report forecast --within 30d --kind disk            disks that fill within a month\n  bellwether report forecast host:n1                             one resource\n  bellwether report forecast host:n1 --metric cpu_usage_percent  its next 24 hours\n  bellwether report forecast --query 'sum(rate(orders_total[5m]))' --horizon 7d"
 )]
 pub(crate) struct ForecastArgs {
     /// Resource ID, or a unique short name
@@ -139,7 +139,7 @@ async fn values(
     for step in &view.forecast {
         let [expected, lower, upper] = amounts(&series, [step.expected, step.lower, step.upper]);
         let time = WallTime(step.time.saturating_mul(1_000));
-        table.row([&time.to_string(), &expected, &format!("{lower} to {upper}")]);
+        table.row([&cli::time::local(time), &expected, &format!("{lower} to {upper}")]);
     }
     output.show(
         &json,

@@ -1,4 +1,4 @@
-//! `bellwether scorecard`.
+//! `bellwether report scorecard`.
 
 use analyzer::view::{AnomalyScoreView, ForecastScoreView, ScorecardView};
 use cli::{

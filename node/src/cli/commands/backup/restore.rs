@@ -80,6 +80,12 @@ async fn restore(
             CliError::Failed(format!("{file}: {error}; nothing was restored"))
         };
         backup_restorer.add_group(&packed).map_err(named)?;
+        if packed.contents.group == 0 {
+            let missing_keys = config.keyring.missing_for(&packed);
+            let missing_keys =
+                missing_keys.map_err(|source| named(RestoreError::Group { group: 0, source }))?;
+            missing_keys.iter().for_each(|id| note_missing_key(id));
+        }
     }
     let oldest = samples::restore(store, (dir, manifest), identities, directory).await?;
     let restored = backup_restorer.finish().map_err(failed)?;
@@ -87,6 +93,14 @@ async fn restore(
         note_expiry(oldest, config.shared.settings.history.retention);
     }
     Ok(restored)
+}
+
+/// Only warns, because everything else must remain restorable after a key is lost.
+fn note_missing_key(id: &str) {
+    note(&format!(
+        "warning: the backup needs the key {id}, which is not in `encryption.key_file`; add it before you start the \
+         node, or stored secrets, receivers, scrape jobs and applied settings will not work"
+    ));
 }
 
 /// Warns if the node is going to delete samples that were just restored.

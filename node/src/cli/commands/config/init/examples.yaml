@@ -14,7 +14,7 @@
 # commands: { clock: { path: check_ntp_time } }
 
 # Notifications. No one is notified until there is a receiver. Uncomment this section, fill in your own URL, and run
-# `bellwether reload` and `bellwether notify test me`. `bellwether explain` lists the other kinds of receiver,
+# `bellwether config reload` and `bellwether receiver test me`. `bellwether explain` lists the other kinds of receiver,
 # such as email, Slack, Discord, Telegram and PagerDuty.
 # alerts:
 #   receivers:

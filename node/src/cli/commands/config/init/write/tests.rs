@@ -11,7 +11,7 @@ use super::{
 };
 use crate::config::{Config, ConfigInputs};
 
-/// Loads a text as `bellwether check config` does, and asserts that there are no warnings or remarks.
+/// Loads a text as `bellwether config validate` does, and asserts that there are no warnings or remarks.
 fn read(text: &str) -> Config {
     read_with(text, &[])
 }

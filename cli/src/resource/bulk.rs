@@ -1,0 +1,164 @@
+//! Changes to several resources, which are named or selected by label.
+//!
+//! Invariant: an unknown name, or a resource that the API does not own, is reported before the first change.
+
+use clap::{ArgGroup, Args};
+use model::ResourceId;
+use serde_json::{Value, json};
+
+use crate::{
+    args,
+    client::{Client, RESOURCES},
+    error::{CliError, Verdict},
+    get::fetch_resource,
+    output::Output,
+    prompt::confirm,
+    rows::text,
+    short_names,
+    text::counted,
+};
+
+/// The number of resources that a confirmation names.
+const MAX_NAMED: usize = 10;
+
+/// The resources to change.
+#[derive(Debug, Clone, Args)]
+pub struct Selection {
+    /// IDs or names of resources
+    #[arg(value_name = "ID", required_unless_present = "selector")]
+    ids: Vec<ResourceId>,
+    /// Select the resources with these labels instead
+    #[arg(short = 'l', long, value_name = "SELECTOR", value_parser = non_empty_selector, conflicts_with = "ids")]
+    selector: Option<String>,
+}
+
+/// `bellwether resource delete`.
+#[derive(Debug, Clone, Args)]
+pub struct DeleteArgs {
+    #[command(flatten)]
+    selection: Selection,
+    /// Do not ask for confirmation of a selector
+    #[arg(short, long)]
+    yes: bool,
+}
+
+/// `bellwether resource label`.
+#[derive(Debug, Clone, Args)]
+#[command(
+    group(ArgGroup::new("change").required(true).multiple(true)),
+    after_help = "Examples:\n  bellwether resource label shop wiki --set tier=web\n  bellwether resource label -l env=stage --set env=staging --unset legacy"
+)]
+pub struct LabelArgs {
+    #[command(flatten)]
+    selection: Selection,
+    /// Label to set; can be repeated
+    #[arg(long, value_name = "KEY=VALUE", value_parser = args::label, group = "change")]
+    set: Vec<(String, String)>,
+    /// Label to remove; can be repeated
+    #[arg(long, value_name = "KEY", group = "change")]
+    unset: Vec<String>,
+}
+
+/// A resource that exists.
+pub(crate) struct Selected {
+    pub(crate) id: ResourceId,
+    /// Its name and id, for messages.
+    pub(crate) title: String,
+    managed_by: String,
+}
+
+/// An unset shell variable must not select everything.
+fn non_empty_selector(text: &str) -> Result<String, String> {
+    if text.trim().is_empty() {
+        return Err("the selector is empty; expected one such as team=shop".to_owned());
+    }
+    args::selector(text)
+}
+
+impl Selection {
+    pub(super) async fn fetch(&self, client: &Client) -> Result<Vec<Selected>, CliError> {
+        let mut rows = Vec::new();
+        if let Some(selector) = &self.selector {
+            rows =
+                short_names::select(Some(selector), "resource_id,name,managed_by", client).await?;
+            if rows.is_empty() {
+                return Err(CliError::Failed(format!("no resource has the labels `{selector}`")));
+            }
+        }
+        let mut ids = self.ids.clone();
+        short_names::resolve(&mut ids, client).await?;
+        ids.sort();
+        ids.dedup();
+        for id in &ids {
+            rows.push(fetch_resource(id, client).await?);
+        }
+        rows.iter().map(Selected::of).collect()
+    }
+}
+
+impl Selected {
+    fn of(row: &Value) -> Result<Self, CliError> {
+        let id = ResourceId::new(text(row, "resource_id")).map_err(|error| {
+            CliError::Failed(format!("the node returned an invalid id: {error}"))
+        })?;
+        Ok(Self {
+            id,
+            title: short_names::titled(row),
+            managed_by: text(row, "managed_by").to_owned(),
+        })
+    }
+
+    fn check_owner(&self) -> Result<(), CliError> {
+        let title = &self.title;
+        Err(CliError::Failed(match self.managed_by.as_str() {
+            "api" => return Ok(()),
+            "config" => format!(
+                "{title} is declared in the configuration; change or remove it there, then run `bellwether config \
+                 reload` or `bellwether config apply FILE`"
+            ),
+            source => format!("{title} is managed by {source}, which updates and removes it"),
+        }))
+    }
+}
+
+pub(super) async fn delete(
+    args: &DeleteArgs,
+    client: &Client,
+    output: &Output,
+) -> Result<Verdict, CliError> {
+    let resources = args.selection.fetch(client).await?;
+    resources.iter().try_for_each(Selected::check_owner)?;
+    if args.selection.selector.is_some() && !args.yes {
+        let named: Vec<&str> = resources.iter().take(MAX_NAMED).map(|one| &*one.title).collect();
+        let more = if resources.len() > MAX_NAMED { ", …" } else { "" };
+        let count = counted(resources.len(), "resource");
+        if !confirm(&format!("this deletes {count}: {}{more}", named.join(", ")))? {
+            return Err(CliError::Failed("nothing was deleted".to_owned()));
+        }
+    }
+    for Selected { id, title, .. } in &resources {
+        client.delete(&RESOURCES, &[id.as_str()]).await?;
+        output.show_one(&json!({"deleted": id}), id.as_str(), |_| format!("deleted {title}\n"))?;
+    }
+    Ok(Verdict::Good)
+}
+
+pub(super) async fn label(
+    args: &LabelArgs,
+    client: &Client,
+    output: &Output,
+) -> Result<Verdict, CliError> {
+    let resources = args.selection.fetch(client).await?;
+    resources.iter().try_for_each(Selected::check_owner)?;
+    let change = |resource: &mut Value| {
+        if let Some(Value::Object(labels)) = resource.get_mut("labels") {
+            labels.retain(|key, _| !args.unset.contains(key));
+            labels.extend(args.set.iter().map(|(key, value)| (key.clone(), json!(value))));
+        }
+    };
+    for Selected { id, title, .. } in &resources {
+        let saved = client.modify_resource(id.as_str(), change).await?.body;
+        output.show_one(&saved, id.as_str(), |_| format!("labelled {title}\n"))?;
+    }
+    Ok(Verdict::Good)
+}
