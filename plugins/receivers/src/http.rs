@@ -16,7 +16,7 @@ use model::{
     decode::{texts, word},
     kind::Table,
 };
-use reqwest::{Certificate, Client, Identity, Method, RequestBuilder};
+use reqwest::{Certificate, Client, Identity, Method, RequestBuilder, header::HeaderMap};
 use serde_json::Value;
 use url::Url;
 
@@ -75,6 +75,7 @@ enum Secret {
 #[derive(Debug)]
 pub struct HttpResponse {
     pub(crate) status: u16,
+    pub(crate) headers: HeaderMap,
     pub(crate) body: String,
     pub(crate) retry_after: Option<Millis>,
     secrets: Vec<String>,
@@ -344,6 +345,7 @@ pub async fn call(request: RequestBuilder) -> Result<HttpResponse, Outcome> {
     let body = read_prefix(&mut response, MAX_RESPONSE_BYTES).await.map_err(failed)?;
     Ok(HttpResponse {
         status: response.status().as_u16(),
+        headers: std::mem::take(response.headers_mut()),
         body: String::from_utf8_lossy(&body).into_owned(),
         retry_after: retry_after.map(|delay| retry_delay(delay.as_secs())),
         secrets,

@@ -73,6 +73,9 @@ pub(super) const KIND: Kind = Kind {
 };
 
 const MAX_SEARCH_RESULTS: usize = 10;
+/// The header in which Jira reports the result of authentication.
+const LOGIN_REASON: &str = "x-seraph-loginreason";
+const LOGIN_FAILURES: [&str; 2] = ["AUTHENTICATED_FAILED", "AUTHENTICATION_DENIED"];
 
 /// The API of one Jira site, for one notification.
 struct Jira<'a> {
@@ -243,10 +246,22 @@ async fn lookup(request: RequestBuilder, field: &str) -> Result<Vec<Value>, Outc
         Err(Outcome::Unknown(reason)) => return Err(Outcome::NotSent(reason, None)),
         response => response?,
     };
+    ensure_authenticated(&response)?;
     response.json()[field].as_array().cloned().ok_or_else(|| {
         let summary = response.summary();
         Outcome::Refused(format!("the response has no `{field}`; check `api_url`: {summary}"))
     })
+}
+
+/// Jira treats a request with an expired token as anonymous, so a search succeeds and finds nothing.
+fn ensure_authenticated(response: &HttpResponse) -> SendResult {
+    let values = response.headers.get_all(LOGIN_REASON).iter();
+    let mut reasons = values.filter_map(|value| value.to_str().ok());
+    if reasons.any(|reason| LOGIN_FAILURES.iter().any(|failure| reason.contains(failure))) {
+        let reason = "Jira rejected the credentials; check that the token has not expired";
+        return Err(Outcome::Refused(reason.to_owned()));
+    }
+    Ok(())
 }
 
 fn jql(message: &RenderedMessage) -> String {

@@ -154,13 +154,18 @@ async fn start(version: u8, mut config: Value) -> (Arc<Mutex<Site>>, Value) {
     let shared = Arc::clone(&site);
     let handle = move |method: Method, uri: Uri, headers: HeaderMap, body: String| {
         let body: Value = serde_json::from_str(&body).unwrap_or_default();
+        let is_expired = headers["authorization"] == "Bearer expired";
         let (status, body) = if headers["authorization"] == "Bearer token" {
             shared.lock().unwrap().respond(method.as_str(), uri.path(), &body)
+        } else if is_expired {
+            (200, json!({"issues": []}))
         } else {
             (401, json!({}))
         };
+        let login =
+            [("x-seraph-loginreason", if is_expired { "AUTHENTICATED_FAILED" } else { "OK" })];
         let text = if body.is_null() { String::new() } else { body.to_string() };
-        async move { (StatusCode::from_u16(status).unwrap(), text) }
+        async move { (StatusCode::from_u16(status).unwrap(), login, text) }
     };
     tokio::spawn(axum::serve(listener, Router::new().fallback(handle)).into_future());
     (site, config)
@@ -246,4 +251,17 @@ fn the_url_may_come_from_global() {
     let receiver = json!({"jira_configs": [{"project": "OPS", "issue_type": "Bug"}]});
     let (all, warnings) = load(Path::new(""), &global, &receiver);
     assert!(warnings.is_empty() && all[0].channel.send_resolved);
+}
+
+#[tokio::test]
+async fn an_empty_search_with_an_expired_token_is_a_failure() {
+    let (_site, mut config) = start(3, json!({"api_type": "cloud"})).await;
+    config["http_config"] = json!({"bearer_token": "expired"});
+    for is_firing in [true, false] {
+        let outcome = send("jira", &config, group("warning", is_firing)).await;
+        assert!(
+            matches!(&outcome, Outcome::Refused(reason) if reason.contains("credentials")),
+            "{outcome:?}"
+        );
+    }
 }
