@@ -97,8 +97,9 @@ impl Ratio {
             Ok(samples.flat_map(|one| one.times.into_iter().zip(one.values)).collect())
         };
         let (errors, totals) = (values(&self.errors)?, values(&self.total)?);
-        check_plausible(&errors, &totals, self.errors.matches(WINDOW).count() > 1)?;
-        Ok(tally(&errors, &totals, slice, slices))
+        let is_combined = self.errors.matches(WINDOW).count() > 1;
+        check_plausible(&errors, &totals, is_combined)?;
+        Ok(tally(&errors, &totals, is_combined, slice, slices))
     }
 }
 
@@ -145,11 +146,22 @@ fn parse(template: &str, window: Millis) -> Result<Query, String> {
 }
 
 /// Sums the events of all slices, because an average of ratios would overweight quiet hours.
-fn tally(errors: &Values, totals: &Values, slice: Millis, slices: u64) -> UptimeTotals {
+fn tally(
+    errors: &Values,
+    totals: &Values,
+    is_combined: bool,
+    slice: Millis,
+    slices: u64,
+) -> UptimeTotals {
     let (mut failed, mut all, mut known) = (0.0_f64, 0.0_f64, 0_u64);
     for (time, total) in totals {
-        // A counter of errors often does not exist before the first error.
-        let errors = errors.get(time).copied().unwrap_or(0.0);
+        let errors = match errors.get(time) {
+            Some(errors) => *errors,
+            // All events minus the good ones is also empty during an outage without any good event.
+            None if is_combined => continue,
+            // A counter of errors often does not exist before the first error.
+            None => 0.0,
+        };
         if *total > 0.0 && total.is_finite() && errors.is_finite() {
             failed += errors.clamp(0.0, *total);
             all += *total;
@@ -249,8 +261,16 @@ mod tests {
     fn slices_without_events_are_unknown_and_the_others_are_weighted() {
         let errors = Values::from([(1, 10.0), (4, f64::NAN)]);
         let totals = Values::from([(1, 10.0), (2, 90.0), (3, 0.0), (4, 5.0)]);
-        let found = tally(&errors, &totals, Millis(1_000), 5);
+        let found = tally(&errors, &totals, false, Millis(1_000), 5);
         assert_eq!((found.up, found.down, found.unknown), (1_800, 200, 3_000));
+    }
+
+    #[test]
+    fn a_slice_in_which_a_part_of_the_errors_is_missing_is_unknown() {
+        let errors = Values::from([(1, 5.0)]);
+        let totals = Values::from([(1, 50.0), (2, 50.0)]);
+        let found = tally(&errors, &totals, true, Millis(1_000), 2);
+        assert_eq!((found.up, found.down, found.unknown), (900, 100, 1_000));
     }
 
     #[test]
