@@ -27,6 +27,7 @@ pub struct ProxyAuth {
     secret_digest: [u8; 32],
     user_header: HeaderName,
     groups_header: HeaderName,
+    groups_separator: char,
     groups: Vec<Group>,
 }
 
@@ -40,6 +41,7 @@ impl ProxyAuth {
         secret: &[u8],
         user_header: HeaderName,
         groups_header: HeaderName,
+        groups_separator: char,
         groups: Vec<Group>,
     ) -> Result<Self, String> {
         if secret.len() < MIN_SECRET_BYTES {
@@ -48,7 +50,7 @@ impl ProxyAuth {
             ));
         }
         let secret_digest = Sha256::digest(secret).into();
-        Ok(Self { secret_digest, user_header, groups_header, groups })
+        Ok(Self { secret_digest, user_header, groups_header, groups_separator, groups })
     }
 
     /// Returns the user that the proxy names. Returns `None` if the request bypassed the proxy, or it names nobody.
@@ -78,7 +80,8 @@ impl ProxyAuth {
             return Err(ApiError::new(Kind::Forbidden, format!("the user {name} is disabled")));
         }
         let listed = single(headers, self.groups_header.as_str())?.unwrap_or_default();
-        let listed = listed.split(',').map(str::trim).filter(|group| !group.is_empty());
+        let listed =
+            listed.split(self.groups_separator).map(str::trim).filter(|group| !group.is_empty());
         let memberships: Vec<String> = listed.map(str::to_owned).collect();
         let group = find_group(&self.groups, &memberships, "auth.proxy.roles")?;
         let until = api.shards().now().plus(external_lifetime(api));

@@ -103,8 +103,8 @@ const PROXY: &[Key] = &[
     )
     .required(),
     Key::new("user_header", TEXT, "Header with the user's name.").defaults_to("Remote-User"),
-    Key::new("groups_header", TEXT, "Header with the user's groups, separated by commas.")
-        .defaults_to("Remote-Groups"),
+    Key::new("groups_header", TEXT, "Header with the user's groups.").defaults_to("Remote-Groups"),
+    Key::new("groups_separator", TEXT, "Character between two groups.").defaults_to(","),
     ROLES,
 ];
 
@@ -168,12 +168,18 @@ pub(super) fn decode(
 fn decode_proxy(table: &Table<'_>, resolve_path: PathResolver<'_>) -> Option<ProxyAuth> {
     let user_header = table.parse("user_header", header_name);
     let groups_header = table.parse("groups_header", header_name);
+    let separator = table.parse("groups_separator", character);
     let groups = groups(table);
     let path = resolve_path(&table.at("secret_file"), &table.get::<String>("secret_file")?);
     // An unreadable file is reported like those of all other keys, and is only a warning with `--syntax-only`.
     let secret = fs::read(path).ok()?;
-    let proxy = ProxyAuth::new(secret.trim_ascii(), user_header?, groups_header?, groups);
+    let proxy =
+        ProxyAuth::new(secret.trim_ascii(), user_header?, groups_header?, separator?, groups);
     proxy.map_err(|detail| table.problem("secret_file", detail)).ok()
+}
+
+fn character(value: &Value) -> Result<char, String> {
+    word(value)?.parse().map_err(|_| "expected one character, such as \";\"".to_owned())
 }
 
 fn header_name(value: &Value) -> Result<HeaderName, String> {

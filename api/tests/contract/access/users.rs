@@ -103,13 +103,14 @@ async fn proxy_headers_count_only_with_the_secret() {
         secret.as_bytes(),
         HeaderName::from_static("remote-user"),
         HeaderName::from_static("remote-groups"),
+        '|',
         vec![Group { name: "shop".to_owned(), role: Role::Operator, within }],
     );
     let node = SecuredNode::with(Access { proxy: Some(proxy.unwrap()), ..Access::default() }).await;
     let admin = node.token(json!({"role": "admin"})).await.0;
     let app = &node.both.rest;
     let user = ("remote-user", "Ann");
-    let groups = ("remote-groups", "staff, shop");
+    let groups = ("remote-groups", "staff| shop");
     let proof = ("bellwether-proxy-secret", secret.as_str());
 
     let me = app.get_with(ME, &[user, groups, proof]).await.json();
@@ -117,7 +118,7 @@ async fn proxy_headers_count_only_with_the_secret() {
     app.get_with(ME, &[user, groups]).await.problem(401);
     app.get_with(ME, &[user, groups, (proof.0, "wrong")]).await.problem(401);
     app.get_with(ME, &[user, user, groups, proof]).await.problem(400);
-    app.get_with(ME, &[user, (groups.0, "staff"), proof]).await.problem(403);
+    app.get_with(ME, &[user, (groups.0, "staff,shop"), proof]).await.problem(403);
     let cross_site = [user, groups, proof, ("sec-fetch-site", "cross-site")];
     app.json("POST", "/auth/sign-out", &cross_site, &json!({})).await.problem(403);
     let bearer = format!("Bearer {admin}");
