@@ -3,6 +3,7 @@
 //! Receivers, status pages and dashboards have lists of their own, which show more than their settings.
 
 pub(crate) mod precondition;
+mod rotation;
 
 use std::collections::BTreeMap;
 
@@ -68,7 +69,7 @@ macro_rules! get {
             responses((status = 200, description = "The object", body = ObjectView,
                 headers(("ETag" = String, description = "For `If-Match`, if the API owns the object")))))]
         async fn $handler(RequestContext(api): RequestContext, NamePath(name): NamePath, _: NoQuery) -> Result<Response, ApiError> {
-            read(&api, $kind, &name, Vec::new()).await
+            read(&api, $kind, &name, Vec::new(), Vec::new()).await
         }
     };
 }
@@ -93,8 +94,10 @@ macro_rules! put {
             expected: Expected,
             JsonBody(body): JsonBody,
         ) -> Result<Response, ApiError> {
+            let members = rotation::members(&api, $kind, &name).await?;
             let nodes = write(&api, $kind, &name, expected, Some(body)).await?;
-            read(&api, $kind, &name, nodes).await
+            let warnings = rotation::warnings(&api, members).await?;
+            read(&api, $kind, &name, nodes, warnings).await
         }
     };
 }
@@ -220,6 +223,7 @@ pub(crate) fn view(object: &configuration::Object) -> ObjectView {
         name: object.name.clone(),
         owner: ownership(&object.owner),
         nodes: Vec::new(),
+        warnings: Vec::new(),
         settings,
     }
 }
@@ -229,13 +233,14 @@ async fn read(
     kind: &'static Kind,
     name: &str,
     nodes: Vec<NodeView>,
+    warnings: Vec<String>,
 ) -> Result<Response, ApiError> {
     let object = service(api)?.get(&api.caller().scope().team(), kind, name).await?;
     if !is_readable(api, &object) {
         api.caller().authorize(GET_SENSITIVE_OBJECTS)?;
     }
     let etag = object.owner.version().map(crate::stored::etag);
-    Ok((etag, Json(ObjectView { nodes, ..view(&object) })).into_response())
+    Ok((etag, Json(ObjectView { nodes, warnings, ..view(&object) })).into_response())
 }
 
 /// Saves an object, or deletes it for `None`. Returns the state of each node.

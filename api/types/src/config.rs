@@ -149,6 +149,10 @@ pub struct ObjectView {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     pub nodes: Vec<NodeView>,
+    /// After a save, its consequences that may be unintended.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    pub warnings: Vec<String>,
     /// Its keys.
     #[serde(flatten)]
     pub settings: BTreeMap<String, Value>,
