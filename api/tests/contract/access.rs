@@ -3,6 +3,7 @@
 mod admission;
 mod approvals;
 mod audit;
+mod cost;
 mod permissions;
 mod scope;
 mod tokens;
@@ -39,8 +40,11 @@ impl SecuredNode {
     }
 
     pub(super) async fn with(access: Access) -> Self {
-        let access = Some(access);
-        let node = GrpcApp::with(Hooks { access, ..Hooks::default() }).await;
+        Self::with_hooks(Hooks { access: Some(access), ..Hooks::default() }).await
+    }
+
+    async fn with_hooks(hooks: Hooks) -> Self {
+        let node = GrpcApp::with(hooks).await;
         let (directory, stop) = (tempfile::tempdir().unwrap(), CancellationToken::new());
         let listener = UnixListener::bind(directory.path().join("s")).unwrap();
         tokio::spawn(serve_local(listener, node.rest.state(), stop.clone()));

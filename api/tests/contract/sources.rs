@@ -34,6 +34,7 @@ impl Check for Flock {
     ];
     const METRICS: Option<&'static [Metric]> = None;
     const IS_SOURCE: bool = true;
+    const SUPPORTS_COST: bool = true;
 }
 
 /// A source with templates, in place of the real one.

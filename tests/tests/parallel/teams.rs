@@ -1,12 +1,15 @@
 //! Several teams share one cluster.
 
+mod command_line;
 mod isolation;
 mod observer;
 mod on_call;
 mod protocols;
 mod queries;
+mod remote;
 mod routes;
 mod team;
+mod warnings;
 mod writes;
 
 use std::{net::Ipv4Addr, time::Duration};

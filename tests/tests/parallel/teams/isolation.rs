@@ -1,11 +1,16 @@
 //! One team can neither see nor affect another.
 
-use anyhow::Result;
-use bellwether_tests::{Config, Method, Node, ports::free_port, receiver::Receiver};
+use anyhow::{Result, ensure};
+use bellwether_tests::{
+    Config, Method, Node,
+    agent::{self, Agent},
+    ports::free_port,
+    receiver::Receiver,
+};
 use serde_json::{Value, json};
 
 use super::{
-    Caller, HOOK, config, hours_from_now, is_notified, items,
+    Caller, HOOK, WAIT, config, hours_from_now, is_notified, items,
     observer::{ALPHA, BETA, Observer, read},
     protocols, queries, requests, routes, start_mock,
     team::{COLLECTIONS, RESOURCES, Team},
@@ -54,7 +59,8 @@ struct Site {
 fn file(grpc: u16, mock: &Receiver, yaml: &str) -> Config {
     let webhook = json!({"url": format!("{}/action", mock.url)});
     let action = json!({"name": "restart", "selector": "team", "mode": "approve", "verify": "0s", "webhook": webhook});
-    config(&format!("actions: [{action}]\n{yaml}")).grpc(grpc)
+    config(&format!("actions: [{action}]\nanalysis: {{ interval: 1s, cpu_percent: 100 }}\n{yaml}"))
+        .grpc(grpc)
 }
 
 impl Site {
@@ -64,6 +70,29 @@ impl Site {
         let node = Node::start(&file(grpc, &mock, "")).await?;
         let admin = Caller::new(&node, &node.token(&["admin", "--role", "admin"])?)?;
         Ok(Self { node, grpc, admin, mock })
+    }
+
+    /// Gives the team an entry in each list that would otherwise be empty, and thus could not leak.
+    async fn fill_lists(&self, team: &Team) -> Result<()> {
+        let token = agent::token(&self.node, &[])?;
+        let mut agent = Agent::prepare(&team.object("agent"), &agent::url(&self.node), &token)?;
+        agent.start()?;
+        // The doctor reports its uncovered hours.
+        let mut schedule = team.body("schedules/{name}").unwrap_or_default();
+        schedule["time_intervals"] = json!([{"weekdays": ["monday"]}]);
+        team.caller
+            .put(&format!("/api/v1/schedules/{}", team.object("mondays")), &schedule)
+            .await?;
+        for list in ["agents", "analysis/forecasts", "analysis/recommendations", "analysis/doctor"]
+        {
+            WAIT.until(list, async || {
+                let found = self.admin.get(&format!("/api/v1/{list}")).await?;
+                ensure!(found.to_string().contains(team.name), "{found}");
+                Ok(())
+            })
+            .await?;
+        }
+        Ok(())
     }
 
     /// Adds what only an admin can: a rule, routes, an inhibit rule and a dependency that span both teams.
@@ -209,6 +238,7 @@ async fn a_team_neither_sees_nor_affects_another_through_any_route() -> Result<(
         beta.observe("web", "critical").await?;
         alpha.handle_incidents().await?;
         beta.handle_incidents().await?;
+        site.fill_lists(&alpha).await?;
         check_all(&mut observer, (&alpha, &beta), site.grpc).await
     };
     let outcome = Box::pin(scenario).await;
