@@ -73,8 +73,8 @@ test("the map shows links and follows a failure, and a device lists its ports", 
   expect(await pageProblems(page)).toEqual([]);
 
   await page.goto(node.url);
-  await expect(page.locator(".tiles a[href*='/device:']")).toHaveCount(3);
-  await expect(page.locator(".tiles a[href*='/port:']")).toHaveCount(0);
+  await expect(page.locator(".region a[href*='/device:']")).toHaveCount(3);
+  await expect(page.locator(".region a[href*='/port:']")).toHaveCount(0);
 });
 
 test("an unexpected port can be accepted, and redundant dependencies are listed", async ({ start, page }) => {

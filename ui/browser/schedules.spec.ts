@@ -11,8 +11,8 @@ test("a job's page has a working ping URL and schedules weekly maintenance", asy
   const [url, crontab] = [page.locator(".snippet pre").first(), page.locator(".snippet pre").last()];
   await expect(crontab).toContainText("0 3 * * * your-command; curl");
   const old = await url.innerText();
-  await page.getByRole("button", { name: "Replace URL…" }).click();
-  await page.getByRole("button", { name: "Replace URL", exact: true }).click();
+  await page.getByRole("button", { name: "Replace URL" }).click();
+  await page.getByRole("dialog").getByRole("button", { name: "Replace URL" }).click();
   await expect(url).not.toHaveText(old);
   await fetch(`${await url.innerText()}/3`);
   await expect(page.getByRole("region", { name: "Summary" })).toContainText("exited with code 3");

@@ -44,17 +44,17 @@ test("edit a check", async ({ operator, page, cluster: { node }, mock }) => {
 });
 
 test("clone a check", async ({ operator, cluster: { node }, mock }) => {
-  await addCheck(node, "Catalogue", `${mock.url}/en`, { failures: 7 });
-  await openCheck(operator, "Catalogue");
+  await addCheck(node, "catalogue", `${mock.url}/en`, { failures: 7 });
+  await openCheck(operator, "catalogue");
   await operator.click("More actions");
   await operator.click("Clone");
   await operator.fill("URL", `${mock.url}/de`);
   await operator.click("Save");
-  expect(await node.request("GET", pathOf("Catalogue-copy"))).toMatchObject({
+  expect(await node.request("GET", pathOf("catalogue-copy"))).toMatchObject({
     check: { http: { url: `${mock.url}/de` } },
     failures: 7,
   });
-  expect(await node.request("GET", pathOf("Catalogue"))).toMatchObject({ check: { http: { url: `${mock.url}/en` } } });
+  expect(await node.request("GET", pathOf("catalogue"))).toMatchObject({ check: { http: { url: `${mock.url}/en` } } });
 });
 
 test("pause a check", async ({ operator, page, cluster: { node, url }, mock }) => {
@@ -100,7 +100,7 @@ test("start maintenance", async ({ operator, page, cluster: { node }, mock }) =>
   await addCheck(node, "Warehouse API", mock.url);
   await operator.open("Resources", "Maintenance");
   await operator.click("Add maintenance");
-  await operator.fill("Resources", "warehouse");
+  await operator.fill(page.getByRole("combobox", { name: "Resources" }), "warehouse");
   await operator.click("Warehouse API (endpoint:warehouse-api)");
   await operator.fill("Reason", "Stocktaking");
   expect(await pageProblems(page)).toEqual([]);

@@ -111,7 +111,7 @@ async function listAndWatch(stop: AbortSignal): Promise<void> {
       if (stop.aborted) return;
       // The cursor has expired, so list again.
       if (error instanceof ApiError && error.status === 410) cursor = undefined;
-      staleReason = cursor !== undefined && failures > 0 ? errorMessage(error) : CATCHING_UP;
+      staleReason = failures > 0 ? errorMessage(error) : CATCHING_UP;
       publishSoon();
     }
   }

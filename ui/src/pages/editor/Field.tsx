@@ -135,7 +135,13 @@ function Field(props: Props) {
   const [fits] = useState(value == null || (field.input === "list" ? Array.isArray(value) : isKeys(value)));
   if (field.name.endsWith("_secret") && field.input === "text") return <SecretField {...props} />;
   if (field.name === "status")
-    return <Scalar {...props} conversion={STATUS_CODES} field={{ ...field, about: "Such as 200-299, 401." }} />;
+    return (
+      <Scalar
+        {...props}
+        conversion={STATUS_CODES}
+        field={{ ...field, placeholder: "200-299", about: "Such as 200-299, 401." }}
+      />
+    );
   if (pointer === "/check/http/method")
     return <Scalar {...props} field={{ ...field, input: "choice", choices: HTTP_METHODS, about: "" }} />;
   if (!["list", "map", "object"].includes(field.input)) return <Scalar {...props} />;
@@ -145,7 +151,7 @@ function Field(props: Props) {
     <Group {...props}>
       <div className="fields">
         <Fields
-          fields={field.fields}
+          fields={field.fields.toSorted((a, b) => Number(a.input === "object") - Number(b.input === "object"))}
           pointer={pointer}
           keys={isKeys(value) ? value : {}}
           onChange={(keys) => onChange(Object.keys(keys).length > 0 ? keys : undefined)}

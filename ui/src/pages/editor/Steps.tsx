@@ -108,8 +108,8 @@ export function Request({ children, ...props }: StepProps & { children: ReactNod
         {hasProbe && <AgentPicker value={resource.probe_agent} onChange={setter(editor, "probe_agent")} />}
         <Fields {...checkFields(props, "request")} />
         {credentials.fields.length > 0 && <Authentication key={kind} {...credentials} />}
+        {children}
       </div>
-      {children}
       {hasProbe && (
         <Folded
           title="More request options"

@@ -115,22 +115,24 @@ export function Authentication({ fields, pointer, keys, onChange }: FieldsProps)
     onChange(fields.reduce((rest, { name }) => withKey(rest, name, undefined), keys));
   };
   return (
-    <div className="fields">
+    <>
       <SelectField
         label="Authentication"
         options={AUTHENTICATION}
         value={method}
         onChange={({ target }) => choose(target.value)}
       />
-      {method === "basic" && (
-        <Fields
-          fields={basic?.fields ?? []}
-          pointer={`${pointer}/basic_auth`}
-          keys={isKeys(keys.basic_auth) ? keys.basic_auth : {}}
-          onChange={(login) => onChange({ ...keys, basic_auth: login })}
-        />
-      )}
-      {method === "bearer" && <Fields fields={bearer} pointer={pointer} keys={keys} onChange={onChange} />}
-    </div>
+      <div className="credentials">
+        {method === "basic" && (
+          <Fields
+            fields={basic?.fields ?? []}
+            pointer={`${pointer}/basic_auth`}
+            keys={isKeys(keys.basic_auth) ? keys.basic_auth : {}}
+            onChange={(login) => onChange({ ...keys, basic_auth: login })}
+          />
+        )}
+        {method === "bearer" && <Fields fields={bearer} pointer={pointer} keys={keys} onChange={onChange} />}
+      </div>
+    </>
   );
 }

@@ -17,6 +17,8 @@ const COMMON_REQUEST = [
   "host",
   "args",
 ];
+/** The keys with which a source finds its system and logs in. */
+const SOURCE_ACCESS = ["targets", "discover", "community_secret", "kubeconfig_secret", "credentials_secret", "socket"];
 const COMMON_EXPECTATION = [
   "status",
   "body_contains",
@@ -50,7 +52,7 @@ export function partOf(kind: string, { name, required, is_target }: FormField): 
   if (kind === "push") return "expected";
   if (is_target || (required && name === "name")) return "target";
   if (CREDENTIALS.includes(name)) return "credentials";
-  if (required || COMMON_REQUEST.includes(name)) return "request";
+  if (required || COMMON_REQUEST.includes(name) || SOURCE_ACCESS.includes(name)) return "request";
   if (COMMON_EXPECTATION.includes(name)) return "expected";
   return RARE_EXPECTATION.includes(name) ? "moreExpected" : "moreRequest";
 }

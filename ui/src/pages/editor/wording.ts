@@ -21,7 +21,7 @@ export const KIND_NAMES: Record<string, string> = {
   mysql: "MySQL",
 };
 
-/** By key, or by kind and key. */
+/** By key, optionally with the kind or key that contains it. */
 const LABELS: Record<string, string> = {
   status: "Accepted status codes",
   body: "Request body",
@@ -51,6 +51,8 @@ const LABELS: Record<string, string> = {
   probe_region: "Run from the region",
   cluster_id: "Cluster",
   for: "Must last for",
+  "proxy_auth.username": "Proxy username",
+  "proxy_auth.password_secret": "Proxy password secret",
   "dns.name": "Name to look up",
   "dns.type": "Record type",
   "dns.expect": "Expected values",
@@ -74,6 +76,6 @@ export const inWords = (key: string): string =>
 export function labelAt(pointer: string): string {
   const path = pointer.split("/").filter((segment) => !/^\d*$/.test(segment));
   const key = path.at(-1) ?? "";
-  const known = [path.slice(1).join("."), key].find((name) => Object.hasOwn(LABELS, name));
+  const known = [path.slice(-2).join("."), key].find((name) => Object.hasOwn(LABELS, name));
   return (known && LABELS[known]) || inWords(key);
 }

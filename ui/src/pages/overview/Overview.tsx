@@ -5,7 +5,6 @@ import { now } from "../../base/clock";
 import { count, formatDuration, number, percent, timeOfDay } from "../../base/format";
 import { useStore } from "../../base/store";
 import { buildUrl } from "../../base/url";
-import { AddCheckLink } from "../../components/AddCheckLink";
 import { Age, HealthIcon, HealthLabel, ResourceLink } from "../../components/health";
 import { Card, Hint, useTitle } from "../../components/layout";
 import { NotificationWarning } from "../../components/NotificationWarning";
@@ -32,8 +31,8 @@ function Headline({ situation }: { situation?: Situation }) {
           </span>
         )}
         {situation && <Link href="/resources">{count(total(situation.counts), "resource")}</Link>}
-        {situation && total(situation.counts) > 0 && <AddCheckLink />}
       </p>
+      {situation && <MonitorStatus situation={situation} />}
     </div>
   );
 }
@@ -96,7 +95,7 @@ const Details = memo(({ situation }: { situation: Situation }) => (
     <NotificationWarning />
     {total(situation.counts) > 0 && <HealthCounts counts={situation.counts} />}
     <div className="columns">
-      <FleetMap cells={situation.cells} />
+      <FleetMap situation={situation} />
       <div className="stack">
         <LastDay />
         <Card title="Recent changes">
@@ -114,6 +113,5 @@ const Details = memo(({ situation }: { situation: Situation }) => (
         </Card>
       </div>
     </div>
-    <MonitorStatus situation={situation} />
   </>
 ));
