@@ -1,5 +1,7 @@
 //! `bellwether import`: reads the files of another monitor, and prints the converted checks.
 
+mod sqlite;
+
 use std::{
     fs::{self, DirBuilder, File},
     io::{self, Read, Write},
@@ -9,9 +11,9 @@ use std::{
 
 use clap::{Args, Subcommand};
 use import::{
-    Conversion, Outcome, Report,
+    Conversion, Item, Outcome, Report,
     blackbox::{self, Target},
-    gatus,
+    gatus, kuma,
 };
 use model::Kinds;
 use serde_json::{Value, json};
@@ -53,9 +55,20 @@ pub enum ImportCommand {
         #[arg(long, value_name = "MODULE=TARGET", value_parser = target)]
         target: Vec<Target>,
     },
+    /// Convert the monitors, notifications and status pages of Uptime Kuma
+    #[command(
+        after_help = "The database is only read. If you copy it, also copy kuma.db-wal, which has the latest changes.\n\nExample:\n  bellwether import uptime-kuma data/kuma.db --secrets-dir secrets > bellwether.yaml"
+    )]
+    UptimeKuma {
+        /// The SQLite database kuma.db, or a JSON backup; - reads a backup from standard input
+        file: PathBuf,
+        /// Directory to write passwords and tokens to; without it, checks and receivers that need one are skipped
+        #[arg(long, value_name = "DIR")]
+        secrets_dir: Option<PathBuf>,
+    },
 }
 
-/// The arguments that both formats share.
+/// The arguments that Gatus and blackbox exporter share.
 #[derive(Debug, Args)]
 pub struct Input {
     /// Configuration files, Helm values or ConfigMaps; - is standard input
@@ -77,16 +90,19 @@ fn target(text: &str) -> Result<Target, &'static str> {
 
 /// Prints the configuration to standard output, and the differences to standard error.
 pub fn run(command: &ImportCommand, kinds: Kinds, output: &Output) -> Result<Verdict, CliError> {
-    let (ImportCommand::Gatus { input, .. } | ImportCommand::Blackbox { input, .. }) = command;
+    let secrets_dir = match command {
+        ImportCommand::Gatus { input, .. } | ImportCommand::Blackbox { input, .. } => {
+            &input.secrets_dir
+        }
+        ImportCommand::UptimeKuma { secrets_dir, .. } => secrets_dir,
+    };
     let store = |name: &str, value: &str| {
-        let directory = input
-            .secrets_dir
-            .as_ref()
-            .ok_or("it has a password or token; add --secrets-dir DIR")?;
+        let directory =
+            secrets_dir.as_ref().ok_or("it has a password or token; add --secrets-dir DIR")?;
         store_secret(directory, name, value)
             .map_err(|error| format!("cannot write {}: {error}", directory.join(name).display()))
     };
-    let report = convert(command, input).and_then(|conversion| conversion.finish(kinds, &store));
+    let report = convert(command, kinds).and_then(|conversion| conversion.finish(kinds, &store));
     let report = report.map_err(|reason| CliError::Failed(printable(&reason)))?;
     if output.format == Format::Json {
         output.show(&json!(report), |_| Vec::new(), |_| String::new())?;
@@ -97,40 +113,76 @@ pub fn run(command: &ImportCommand, kinds: Kinds, output: &Output) -> Result<Ver
     Ok(Verdict::Good)
 }
 
-fn convert(command: &ImportCommand, input: &Input) -> Result<Conversion, String> {
-    let mut files = input.files.iter().map(|file| read(file)).collect::<Result<Vec<_>, _>>()?;
-    let converted = match command {
-        ImportCommand::Gatus { expand_env, .. } => {
-            gatus::convert(&files, &|name| expand_env.then(|| std::env::var(name).ok()).flatten())
+fn convert(command: &ImportCommand, kinds: Kinds) -> Result<Conversion, String> {
+    match command {
+        ImportCommand::Gatus { input, expand_env } => {
+            let environment = |name: &str| expand_env.then(|| std::env::var(name).ok()).flatten();
+            gatus::convert(&input.read()?, &environment).map_err(|reason| input.error(&reason))
         }
-        ImportCommand::Blackbox { prometheus, target, .. } => {
+        ImportCommand::Blackbox { input, prometheus, target } => {
+            let mut files = input.read()?;
             files.extend(prometheus.as_deref().map(read).transpose()?);
             let last = prometheus.as_ref().or(input.files.last());
             let base =
                 Path::new(".").join(last.and_then(|file| file.parent()).unwrap_or(Path::new("")));
             blackbox::convert(&files, target.clone(), &|pattern| read_matching(&base.join(pattern)))
+                .map_err(|reason| input.error(&reason))
         }
-    };
-    let names: Vec<_> = input.files.iter().map(|file| file.to_string_lossy()).collect();
-    converted.map_err(|reason| format!("{}: {reason}", names.join(", ")))
+        ImportCommand::UptimeKuma { file, .. } => {
+            convert_kuma(file, kinds).map_err(|reason| format!("{}: {reason}", file.display()))
+        }
+    }
+}
+
+impl Input {
+    fn read(&self) -> Result<Vec<Value>, String> {
+        self.files.iter().map(|file| read(file)).collect()
+    }
+
+    fn error(&self, reason: &str) -> String {
+        let names: Vec<_> = self.files.iter().map(|file| file.to_string_lossy()).collect();
+        format!("{}: {reason}", names.join(", "))
+    }
+}
+
+fn convert_kuma(path: &Path, kinds: Kinds) -> Result<Conversion, String> {
+    if path.is_dir() {
+        return Err("is a directory; name the file kuma.db in it".to_owned());
+    }
+    let start = read_start(path)?;
+    if !start.starts_with(sqlite::MAGIC) {
+        return kuma::convert_backup(within_limit(&start)?, kinds);
+    }
+    if !path.is_file() {
+        return Err("a database cannot be read from a pipe; name its file".to_owned());
+    }
+    kuma::convert_database(&sqlite::read(path).map_err(|error| error.to_string())?, kinds)
 }
 
 fn read(path: &Path) -> Result<Value, String> {
+    let parsed = read_start(path).and_then(|start| import::parse(within_limit(&start)?));
+    parsed.map_err(|reason| format!("{}: {reason}", path.display()))
+}
+
+fn within_limit(bytes: &[u8]) -> Result<&[u8], &'static str> {
+    if bytes.len() as u64 > MAX_FILE_BYTES { Err("is larger than 16 MiB") } else { Ok(bytes) }
+}
+
+/// Reads at most one byte more than the size limit.
+fn read_start(path: &Path) -> Result<Vec<u8>, String> {
     let mut bytes = Vec::new();
     let length = if path == Path::new("-") {
         io::stdin().take(MAX_FILE_BYTES + 1).read_to_end(&mut bytes)
     } else {
         File::open(path).and_then(|file| file.take(MAX_FILE_BYTES + 1).read_to_end(&mut bytes))
     };
-    let parsed = match length {
+    match length {
         Err(_) if path.is_dir() => {
             Err("is a directory; name its files, as in config/*.yaml".to_owned())
         }
         Err(error) => Err(format!("cannot be read: {error}")),
-        Ok(length) if length as u64 > MAX_FILE_BYTES => Err("is larger than 16 MiB".to_owned()),
-        Ok(_) => import::parse(&bytes),
-    };
-    parsed.map_err(|reason| format!("{}: {reason}", path.display()))
+        Ok(_) => Ok(bytes),
+    }
 }
 
 /// Reads the files of an entry of `file_sd_configs`, whose last component may have one `*`.
@@ -176,21 +228,42 @@ fn summarize(report: &Report) {
     for check in &report.checks {
         check.messages.iter().for_each(|message| note(&format!("{}: {message}", check.name)));
     }
-    report.not_converted.iter().for_each(|setting| note(&format!("not converted: {setting}")));
-    for (is_template, noun) in [(true, "template"), (false, "check")] {
-        let all = report.checks.iter().filter(|check| check.is_template == is_template);
-        let [converted, partial, skipped] =
-            [Outcome::Converted, Outcome::Partial, Outcome::Skipped]
-                .map(|outcome| all.clone().filter(|check| check.outcome == outcome).count());
-        match all.count() {
-            0 if is_template => {}
-            0 => note(
-                "No targets were found, so nothing is checked yet; add --prometheus FILE or --target MODULE=TARGET.",
-            ),
-            total => note(&format!(
-                "{}: {converted} converted, {partial} partial, {skipped} skipped",
-                counted(total, noun)
-            )),
+    let sections = [
+        ("source", &report.sources),
+        ("receiver", &report.receivers),
+        ("status page", &report.status_pages),
+    ];
+    for (noun, items) in sections {
+        for item in items {
+            item.messages
+                .iter()
+                .for_each(|message| note(&format!("{noun} {}: {message}", item.name)));
         }
+    }
+    report.not_converted.iter().for_each(|setting| note(&format!("not converted: {setting}")));
+    let templates = report.checks.iter().filter(|check| check.is_template);
+    if !report.checks.is_empty() && templates.clone().count() == report.checks.len() {
+        note(
+            "No targets were found, so nothing is checked yet; add --prometheus FILE or --target MODULE=TARGET.",
+        );
+    }
+    count("template", templates);
+    count("check", report.checks.iter().filter(|check| !check.is_template));
+    for (noun, items) in sections {
+        count(noun, items.iter());
+    }
+}
+
+fn count<'a>(noun: &str, items: impl Iterator<Item = &'a Item>) {
+    let outcomes: Vec<Outcome> = items.map(|item| item.outcome).collect();
+    let with = |wanted: Outcome| outcomes.iter().filter(|outcome| **outcome == wanted).count();
+    if !outcomes.is_empty() {
+        note(&format!(
+            "{}: {} converted, {} partial, {} skipped",
+            counted(outcomes.len(), noun),
+            with(Outcome::Converted),
+            with(Outcome::Partial),
+            with(Outcome::Skipped)
+        ));
     }
 }

@@ -19,6 +19,23 @@ pub struct Conversion {
     pub(crate) drafts: Vec<Draft>,
     /// Unconverted settings that belong to no single check.
     pub(crate) lost: Vec<String>,
+    pub(crate) sources: Vec<Draft>,
+    /// In these drafts, `kind` and `check` are the key and the settings of the integration.
+    pub(crate) receivers: Vec<Draft>,
+    pub(crate) pages: Vec<Page>,
+}
+
+/// A status page, before it is known which of its checks are valid.
+pub(crate) struct Page {
+    /// Its other keys are in `resource`.
+    pub(crate) draft: Draft,
+    pub(crate) components: Vec<Component>,
+}
+
+pub(crate) struct Component {
+    pub(crate) name: String,
+    /// Indexes into [`Conversion::drafts`]. `None` is a check that became part of a source.
+    pub(crate) checks: Vec<Option<usize>>,
 }
 
 /// The place of a check in the configuration.
@@ -114,12 +131,21 @@ impl Draft {
         if ["connection", "content-length"].contains(&name.to_ascii_lowercase().as_str()) {
             self.notes.push(format!("the check sets the header {name} itself"));
         } else if redact::is_secret(name) && !(self.role == Role::Step && value.contains("{{")) {
-            self.check["headers"][name] = json!({"secret": ""});
-            self.secrets
-                .push((format!("{}/secret", model::decode::child("/headers", name)), value));
+            self.secret_header(name, value);
         } else {
             self.check["headers"][name] = value.into();
         }
+    }
+
+    pub(crate) fn secret_header(&mut self, name: &str, value: String) {
+        self.check["headers"][name] = json!({"secret": ""});
+        self.secrets.push((format!("{}/secret", model::decode::child("/headers", name)), value));
+    }
+
+    /// Makes a key refer to a secret. `path` separates nested keys with `/`.
+    pub(crate) fn secret(&mut self, path: &str, value: String) {
+        *path.split('/').fold(&mut self.check, |parent, key| &mut parent[key]) = "".into();
+        self.secrets.push((format!("/{path}"), value));
     }
 
     /// Adds a body assertion to the first request that does not use its keys yet.

@@ -2,7 +2,7 @@
 
 use model::Kinds;
 
-use crate::{blackbox, gatus, output::problems, parse};
+use crate::{blackbox, gatus, kuma, output::problems, parse};
 
 /// Asserts that any input is rejected, or converted to a valid configuration.
 ///
@@ -10,11 +10,13 @@ use crate::{blackbox, gatus, output::problems, parse};
 /// If the configuration is invalid.
 pub fn import(bytes: &[u8], kinds: Kinds) {
     let Ok(files) = parse(bytes).map(|file| [file]) else { return };
-    let both = [
+    let all = [
         gatus::convert(&files, &|_| None),
         blackbox::convert(&files, Vec::new(), &|_| Ok(Vec::new())),
+        kuma::convert_backup(bytes, kinds),
+        kuma::convert_database(&files[0], kinds),
     ];
-    for conversion in both.into_iter().flatten() {
+    for conversion in all.into_iter().flatten() {
         let Ok(report) = conversion.finish(kinds, &|_, _| Err("not stored".to_owned())) else {
             continue;
         };

@@ -1,4 +1,4 @@
-//! Converts the checks of Gatus and blackbox exporter to a Bellwether configuration. It never connects to a target.
+//! Converts the checks of Gatus, blackbox exporter and Uptime Kuma to a configuration. It never connects to a target.
 //!
 //! Invariant: the output is a valid configuration, and every setting of a check is either converted or reported.
 
@@ -8,6 +8,7 @@ mod draft;
 pub mod fuzzing;
 pub mod gatus;
 mod input;
+pub mod kuma;
 mod output;
 
 pub use draft::Conversion;

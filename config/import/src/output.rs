@@ -2,6 +2,8 @@
 //!
 //! Invariant: a check that `bellwether check config` would reject appears only as a comment.
 
+mod sections;
+
 use std::collections::{HashMap, HashSet};
 
 use config::{
@@ -13,6 +15,7 @@ use serde::Serialize;
 use serde_json::{Map, Value, json};
 
 use crate::draft::{Conversion, Draft, Role, display_target, merge};
+use sections::Section;
 
 /// The size limit of the section `secrets`.
 const MAX_SECRETS: usize = 1_000;
@@ -33,9 +36,18 @@ pub struct Report {
     pub checks: Vec<Item>,
     /// Unconverted settings that belong to no single check.
     pub not_converted: Vec<String>,
+    /// One item for each source that replaces checks of the input.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub sources: Vec<Item>,
+    /// One item for each notification of the input.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub receivers: Vec<Item>,
+    /// One item for each status page of the input.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub status_pages: Vec<Item>,
 }
 
-/// The result for one check of the input.
+/// The result for one check or other object of the input.
 #[derive(Debug, Serialize)]
 pub struct Item {
     /// The name of the resource in its id, or of the template.
@@ -69,6 +81,11 @@ struct Writer {
     domains: HashSet<Value>,
     templates: String,
     resources: String,
+    /// The resource id of each check so far, or `None` if it was skipped.
+    ids: Vec<Option<String>>,
+    sources: Section,
+    receivers: Section,
+    pages: Section,
 }
 
 impl Conversion {
@@ -80,11 +97,20 @@ impl Conversion {
         let (mut writer, mut checks) = (Writer::default(), Vec::new());
         for draft in self.drafts {
             checks.push(writer.add(draft, kinds, store));
-            if writer.templates.len() + writer.resources.len() > MAX_OUTPUT_BYTES {
-                return Err(
-                    "the result is larger than 32 MiB; import fewer checks at once".to_owned()
-                );
-            }
+            writer.check_size()?;
+        }
+        for mut draft in self.sources {
+            draft.name = writer.unique(&draft.name, None);
+            writer.sources.add_source(draft, kinds);
+            writer.check_size()?;
+        }
+        for draft in self.receivers {
+            writer.receivers.add_receiver(draft, store);
+            writer.check_size()?;
+        }
+        for page in self.pages {
+            writer.pages.add_page(page, &writer.ids);
+            writer.check_size()?;
         }
         let not_converted: Vec<String> = self.lost.iter().map(|text| one_line(text)).collect();
         let mut configuration = prefixed("# not converted: ", &not_converted.join("\n"));
@@ -95,11 +121,29 @@ impl Conversion {
             configuration += &format!("templates:{}\n", writer.templates);
         }
         configuration += &format!("resources:{}\n", writer.resources.trim_end());
-        Ok(Report { configuration, checks, not_converted })
+        configuration += &writer.sources.yaml("sources:");
+        configuration += &writer.receivers.yaml("alerts:\n  receivers:");
+        configuration += &writer.pages.yaml("status_pages:");
+        Ok(Report {
+            configuration,
+            checks,
+            not_converted,
+            sources: writer.sources.items,
+            receivers: writer.receivers.items,
+            status_pages: writer.pages.items,
+        })
     }
 }
 
 impl Writer {
+    fn check_size(&self) -> Result<(), String> {
+        let sections = self.sources.bytes() + self.receivers.bytes() + self.pages.bytes();
+        if self.templates.len() + self.resources.len() + sections > MAX_OUTPUT_BYTES {
+            return Err("the result is larger than 32 MiB; import fewer checks at once".to_owned());
+        }
+        Ok(())
+    }
+
     fn add(&mut self, mut draft: Draft, kinds: Kinds, store: StoreSecret<'_>) -> Item {
         // Ids are ASCII, so a name in another script gets its id from the target.
         let target =
@@ -114,6 +158,8 @@ impl Writer {
         }
         let item = summarize(&draft, name);
         let is_skipped = item.outcome == Outcome::Skipped;
+        let id = format!("{}:{}", id_prefix(&draft.resource, draft.kind), item.name);
+        self.ids.push((!is_skipped).then_some(id));
         if !is_skipped {
             self.secrets.extend(secrets);
             self.domains.extend(draft.domain.take());
@@ -200,8 +246,13 @@ impl Writer {
     }
 }
 
+fn id_prefix(resource: &Value, kind: &str) -> String {
+    let default = if kind == "push" { "service" } else { "endpoint" };
+    resource["type"].as_str().unwrap_or(default).to_ascii_lowercase()
+}
+
 fn identify(mut resource: Value, draft: &Draft, name: &str, id: &str) -> Value {
-    let prefix = if draft.kind == "push" { "service" } else { "endpoint" };
+    let prefix = id_prefix(&resource, draft.kind);
     merge(&mut resource, &json!({"name": name, "type": prefix.to_ascii_uppercase()}));
     if name != id {
         resource["id"] = format!("{prefix}:{id}").into();
@@ -238,6 +289,9 @@ pub(crate) fn problems(text: &str, kinds: Kinds) -> Vec<String> {
             let (defaults, secrets) = (&context.defaults(root), &context.secrets(root));
             let scope =
                 Scope { node: "n1", region: None, defaults, secrets, omitted: &[], lint: false };
+            // `Section` validates receivers, and only the node can decode status pages.
+            root.raw("alerts");
+            root.raw("status_pages");
             context.resources(root, &scope)
         })
     });
@@ -275,7 +329,7 @@ fn remove(map: &mut Value, key: &str) -> Option<Value> {
     map.as_object_mut()?.remove(key)
 }
 
-fn slug(name: &str) -> String {
+pub(crate) fn slug(name: &str) -> String {
     let words = name.split(|c: char| !c.is_ascii_alphanumeric() && c != '.' && c != '_');
     let mut slug = words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join("-");
     slug.truncate(MAX_SLUG);

@@ -1,5 +1,7 @@
 //! `bellwether import`. The inputs are the corpus of the fuzz target.
 
+mod kuma;
+
 use std::{fs, os::unix::fs::PermissionsExt};
 
 use serde_json::{Value, json};

@@ -97,7 +97,7 @@ fn http_answer(bytes: &[u8]) {
     checks::fuzzing::http_answer(bytes, |runtime| runtime.start_paused(true));
 }
 
-/// The files of Gatus and the blackbox exporter.
+/// The files of Gatus, the blackbox exporter and Uptime Kuma.
 fn import(bytes: &[u8]) {
     const CHECKS: &[CheckKind] = &[
         checks::http::KIND,
@@ -106,6 +106,8 @@ fn import(bytes: &[u8]) {
         checks::dns::KIND,
         checks::tls::KIND,
         checks::push::KIND,
+        databases::redis::KIND,
+        source_docker::KIND,
     ];
     const DESCRIPTIONS: [Kind; CHECKS.len()] = descriptions(CHECKS);
 
