@@ -22,7 +22,7 @@ use super::{
     location::{Location, LocationTree, Source, Sources, Tree},
     merge::merge,
     problem::{ConfigProblem, InvalidConfig},
-    resources, templates,
+    resources, templates, yaml,
 };
 
 /// The document is a single Raft log entry, which must fit into one message between nodes.
@@ -142,6 +142,13 @@ pub struct Draft {
     sources: Sources,
 }
 
+/// The formats of a draft's files.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Format {
+    Configuration,
+    Rules,
+}
+
 impl Draft {
     /// Reads files (standard input for `-`) and merges them like the files of `conf.d/`.
     ///
@@ -152,24 +159,57 @@ impl Draft {
         files: &[PathBuf],
         input: impl Fn() -> std::io::Result<String>,
     ) -> Result<Self, InvalidConfig> {
+        Self::read_as(Format::Configuration, files, input)
+    }
+
+    /// Like [`Self::read`], for one rule group or for rule files, whose groups end up in `groups`.
+    ///
+    /// # Errors
+    ///
+    /// YAML errors and unknown keys around the groups, each with its file and line.
+    pub fn read_rules(
+        files: &[PathBuf],
+        input: impl Fn() -> std::io::Result<String>,
+    ) -> Result<Self, InvalidConfig> {
+        Self::read_as(Format::Rules, files, input)
+    }
+
+    fn read_as(
+        format: Format,
+        files: &[PathBuf],
+        input: impl Fn() -> std::io::Result<String>,
+    ) -> Result<Self, InvalidConfig> {
         let (mut sources, mut budget, mut problems) = (Sources::default(), MAX_VALUES, Vec::new());
         let mut reader = Reader::new(&mut sources, &mut budget, &mut problems);
+        if format == Format::Rules {
+            reader.parse = yaml::parse_as_written;
+        }
         let mut trees = Vec::new();
         for file in files {
-            if file == Path::new("-") {
+            let tree = if file == Path::new("-") {
                 let name = "standard input".to_owned();
                 match input() {
-                    Ok(text) => trees.extend(reader.document(name, &text)),
+                    Ok(text) => reader.document(name, &text),
                     Err(error) => {
                         reader.problems.push(ConfigProblem::of_file(name, error.to_string()));
+                        None
                     }
                 }
             } else {
-                trees.extend(reader.read_file(file));
+                reader.read_file(file)
+            };
+            let Some(mut tree) = tree else { continue };
+            match format {
+                Format::Configuration => {
+                    rule_files::inline(
+                        &mut tree,
+                        file.parent().unwrap_or(Path::new("")),
+                        &mut reader,
+                    );
+                }
+                Format::Rules => tree = rule_files::normalize(tree, &mut reader),
             }
-            if let Some(tree) = trees.last_mut() {
-                rule_files::inline(tree, file.parent().unwrap_or(Path::new("")), &mut reader);
-            }
+            trees.push(tree);
         }
         let mut merged: Option<Tree> = None;
         // A file that holds only comments adds nothing.

@@ -6,7 +6,8 @@ use serde_json::Value;
 use super::location::{Children, LocationTree, Tree};
 
 /// The keys within `history`, `alerts` and `tracing` below which every scalar is text.
-const TEXT_KEYS: [&str; 16] = [
+const TEXT_KEYS: [&str; 17] = [
+    "annotations",
     "labels",
     "external_labels",
     "monitoring_labels",

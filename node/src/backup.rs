@@ -31,7 +31,7 @@ use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 
 use crate::cli::scheduled_backup::{self, Control, LocalNode, Saved};
-use record::{Record, STALL_TIMEOUT};
+use record::{Record, STALL_TIMEOUT, Target};
 
 /// The `backup` section.
 pub(crate) const KEY: Key = Key::new(
@@ -168,9 +168,16 @@ impl Scheduler {
             let settings = self.settings.borrow_and_update().clone();
             let Some(settings) = settings else { return Ok(()) };
             let now = shards.now();
+            // A new target has no backup yet, and is best tested while its author is watching.
+            let target = Target {
+                destination: settings.destination.clone(),
+                recipients: settings.recipients.clone(),
+            };
+            let is_new_target = record.target.as_ref().is_some_and(|last| *last != target);
             // Changed settings may fix a failure, so they skip the backoff.
-            let start = if tried.as_ref().is_some_and(|tried| *tried != settings) {
-                record.due(&settings.calendar, now)
+            let has_changed = tried.as_ref().is_some_and(|tried| *tried != settings);
+            let start = if is_new_target || has_changed && record.is_failing() {
+                Some(now)
             } else {
                 record.next_attempt(&settings.calendar, now)
             };
@@ -182,6 +189,7 @@ impl Scheduler {
                 }
                 continue;
             }
+            record.target = Some(target);
             record.begin(self.node_name(), now);
             self.save(term, &record).await?;
             match self.attempt(term, &settings, &mut record).await {

@@ -98,7 +98,8 @@ pub(crate) struct Config {
     pub(crate) shared: FileSettings,
     /// Scheduled backups.
     pub(crate) backup: Option<crate::backup::Settings>,
-    keyring: Keyring,
+    /// The keys of `encryption`.
+    pub(crate) keyring: Keyring,
     /// The handling of changed files.
     pub(crate) reload: ReloadPolicy,
     /// The export of traces. If `None`, no spans are recorded.

@@ -11,6 +11,7 @@ mod rules;
 pub(crate) mod survey;
 
 use std::{
+    collections::BTreeSet,
     sync::{
         Arc, OnceLock,
         atomic::{AtomicBool, Ordering},
@@ -19,6 +20,8 @@ use std::{
 };
 
 use futures_util::future::join_all;
+use model::NodeId;
+use parking_lot::Mutex;
 use tokio::time::timeout;
 
 use crate::{
@@ -37,6 +40,8 @@ pub(crate) struct ClusterManager {
     moves: Moves,
     /// True if this node must not be given leadership, because it is stopping or its leader tasks are not running yet.
     leaving: AtomicBool,
+    /// The nodes that cannot decrypt all stored records.
+    pub(crate) nodes_without_key: Mutex<BTreeSet<NodeId>>,
     /// Registered by the component that runs the sinks.
     sinks: OnceLock<SinkHealthFn>,
     pub(crate) handlers: Handlers,
@@ -52,6 +57,7 @@ impl ClusterManager {
             transport,
             moves: Moves::default(),
             leaving: AtomicBool::new(false),
+            nodes_without_key: Mutex::default(),
             sinks: OnceLock::new(),
             handlers: Handlers::default(),
             renewals: Renewals::default(),

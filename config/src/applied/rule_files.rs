@@ -1,7 +1,10 @@
-//! Replaces `alerts.rule_files` with the groups in those files, because the nodes do not have the files.
+//! Extracts the groups of rule files for `config apply` and `rule apply`, because the nodes do not have the files.
+//!
+//! Invariant: it accepts the same forms as `alerts.rule_files` of a node, and drops no unknown key.
 
 use std::path::{Path, PathBuf};
 
+use model::decode::child;
 use serde_json::{Value, json};
 
 use crate::{
@@ -12,6 +15,10 @@ use crate::{
     merge::merge,
     yaml,
 };
+
+const KIND: &str = "PrometheusRule";
+/// The keys of a Kubernetes object that say nothing about its rules.
+const OBJECT_KEYS: [&str; 4] = ["apiVersion", "kind", "metadata", "status"];
 
 /// Relative patterns start at `directory`. The groups keep their files and lines, for errors.
 pub(super) fn inline(tree: &mut Tree, directory: &Path, reader: &mut Reader<'_>) {
@@ -30,20 +37,72 @@ pub(super) fn inline(tree: &mut Tree, directory: &Path, reader: &mut Reader<'_>)
         let Some(rules) = reader.read_file(&file).filter(|rules| !rules.value.is_null()) else {
             continue;
         };
-        let groups =
-            if rules.value.get("spec").is_some() { take(rules, "spec") } else { Some(rules) };
-        match groups.and_then(|rules| take(rules, "groups")) {
-            Some(groups) => {
-                let section = nest("alerts", nest("rule_groups", groups));
-                reader.problems.extend(merge(tree, section, reader.sources));
-            }
-            None => {
-                let detail = "expected a rule file, with `groups`";
-                reader.problems.push(ConfigProblem::of_file(file.display().to_string(), detail));
-            }
-        }
+        let section = nest("alerts", nest("rule_groups", groups(rules, reader)));
+        reader.problems.extend(merge(tree, section, reader.sources));
     }
     reader.parse = parse;
+}
+
+/// Turns any form of rule file into the plain one. A file that is a single group stays as it is.
+pub(super) fn normalize(file: Tree, reader: &mut Reader<'_>) -> Tree {
+    let is_rule_file = ["groups", "kind", "spec"].iter().any(|key| file.value.get(key).is_some());
+    if is_rule_file { nest("groups", groups(file, reader)) } else { file }
+}
+
+/// Returns the list of all groups in a rule file, a `PrometheusRule`, or a list of these.
+fn groups(file: Tree, reader: &mut Reader<'_>) -> Tree {
+    let location = file.locations.location;
+    let lists = group_lists(file, reader);
+    if lists.is_empty() {
+        let detail = "expected a rule file, with `groups`";
+        reader.problems.push(ConfigProblem::at(reader.sources, location, "", detail));
+    }
+    let all = lists.into_iter().flat_map(|list| items(list, reader));
+    let (values, locations) = all.map(|group| (group.value, group.locations)).unzip();
+    Tree {
+        value: Value::Array(values),
+        locations: LocationTree { location, children: Children::List(locations) },
+    }
+}
+
+fn group_lists(object: Tree, reader: &mut Reader<'_>) -> Vec<Tree> {
+    // Items of a typed list may leave their kind out.
+    let kind = object.value["kind"].as_str().or_else(|| object.value.get("spec").map(|_| KIND));
+    match kind {
+        None => Vec::from_iter(take_only(object, "groups", &[], reader)),
+        Some(KIND) => {
+            let spec = take_only(object, "spec", &OBJECT_KEYS, reader);
+            Vec::from_iter(spec.and_then(|spec| take_only(spec, "groups", &[], reader)))
+        }
+        Some("List" | "PrometheusRuleList") => {
+            let Some(list) = take_only(object, "items", &OBJECT_KEYS, reader) else {
+                return Vec::new();
+            };
+            items(list, reader).into_iter().flat_map(|item| group_lists(item, reader)).collect()
+        }
+        // Helm renders other kinds into the same file, but a misspelled kind must not drop its alerts.
+        Some(other) => {
+            if object.value.pointer("/spec/groups").is_some() {
+                let detail = format!("a {other:.60} is not read; write `kind: {KIND}`");
+                report(&object, "/kind", detail, reader);
+            }
+            Vec::new()
+        }
+    }
+}
+
+fn items(list: Tree, reader: &mut Reader<'_>) -> Vec<Tree> {
+    if !list.value.is_array() && !list.value.is_null() {
+        report(&list, "", "expected a list".to_owned(), reader);
+    }
+    let Value::Array(values) = list.value else { return Vec::new() };
+    let Children::List(locations) = list.locations.children else { return Vec::new() };
+    values.into_iter().zip(locations).map(|(value, locations)| Tree { value, locations }).collect()
+}
+
+fn report(tree: &Tree, pointer: &str, detail: String, reader: &mut Reader<'_>) {
+    let found = tree.locations.find(pointer);
+    reader.problems.push(ConfigProblem::at(reader.sources, found.location, found.key, detail));
 }
 
 fn expand(patterns: Value, directory: &Path) -> Result<Vec<PathBuf>, String> {
@@ -68,7 +127,15 @@ fn expand(patterns: Value, directory: &Path) -> Result<Vec<PathBuf>, String> {
     Ok(files)
 }
 
-fn take(mut tree: Tree, key: &str) -> Option<Tree> {
+/// Returns the value of a key, and reports all other keys that are not `ignored`.
+fn take_only(mut tree: Tree, key: &str, ignored: &[&str], reader: &mut Reader<'_>) -> Option<Tree> {
+    for other in tree.value.as_object()?.keys() {
+        if other != key && !ignored.contains(&other.as_str()) {
+            let detail =
+                format!("unknown key; expected `{key}`, so check its spelling and indentation");
+            report(&tree, &child("", other), detail, reader);
+        }
+    }
     let Children::Map(locations) = &mut tree.locations.children else { return None };
     Some(Tree { value: tree.value.get_mut(key)?.take(), locations: locations.take(key)? })
 }

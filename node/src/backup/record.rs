@@ -30,6 +30,15 @@ pub(super) struct Record {
     /// The last failure, until the next success.
     failure: Option<String>,
     last_success: Option<Success>,
+    /// The target of the last attempt.
+    pub(super) target: Option<Target>,
+}
+
+/// The settings that decide where a backup is, and who can read it.
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Target {
+    pub(super) destination: String,
+    pub(super) recipients: Vec<String>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -42,7 +51,7 @@ struct Success {
 impl Record {
     /// Returns the first scheduled time that has no backup. The very first backup is due at once, which tests the
     /// destination while its author is watching.
-    pub(super) fn due(&self, calendar: &Calendar, now: WallTime) -> Option<WallTime> {
+    fn due(&self, calendar: &Calendar, now: WallTime) -> Option<WallTime> {
         match &self.last_success {
             Some(last) if last.started_at.since(now) <= MAX_CLOCK_SKEW => {
                 calendar.after(last.started_at)
@@ -59,6 +68,10 @@ impl Record {
         let backoff = FIRST_BACKOFF.times(1 << (self.attempts - 1).min(16)).min(MAX_BACKOFF);
         let retry = self.active_at.plus(backoff);
         Some(calendar.after(self.active_at).map_or(retry, |next| next.min(retry)))
+    }
+
+    pub(super) fn is_failing(&self) -> bool {
+        self.failure.is_some()
     }
 
     pub(super) fn begin(&mut self, node: String, now: WallTime) {

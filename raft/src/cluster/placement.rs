@@ -104,6 +104,8 @@ pub struct Policy {
     pub max_concurrent_moves: usize,
     /// True if the cluster is short of CPU. Leaders are then not rebalanced while a node is briefly down.
     pub overloaded: bool,
+    /// The nodes that cannot decrypt stored secrets and receivers. They lead only if no other node can.
+    pub without_key: BTreeSet<NodeId>,
 }
 
 impl Default for Policy {
@@ -116,6 +118,7 @@ impl Default for Policy {
             everywhere: false,
             max_concurrent_moves: 2,
             overloaded: false,
+            without_key: BTreeSet::new(),
         }
     }
 }

@@ -105,7 +105,8 @@ impl ClusterManager {
         let view = view(&self.nodes(), &survey, self.groups.shard_count(), reconciler_state);
         self.finish_changes(&survey, reconciler_state).await;
         let overloaded = self.groups.slowdown().factor() >= Factor::from_percent(200);
-        let plan = placement::plan(&view, &Policy { overloaded, ..policy.clone() });
+        let without_key = self.nodes_without_key.lock().clone();
+        let plan = placement::plan(&view, &Policy { overloaded, without_key, ..policy.clone() });
         reconciler_state.log_plan(&plan);
         self.moves.set(lines(&plan));
         self.reconcile_restart_lock(&survey).await;

@@ -39,6 +39,11 @@ impl Shards {
         self.manager.accept_leadership(accepts);
     }
 
+    /// Sets the nodes that lack an encryption key. While this node leads `meta`, it moves leadership away from them.
+    pub fn set_nodes_without_key(&self, nodes: BTreeSet<NodeId>) {
+        *self.manager.nodes_without_key.lock() = nodes;
+    }
+
     /// Transfers each leadership of this node to a caught-up voter, if there is one, so that a shutdown causes no
     /// election delay. Gives up after `time_limit`.
     pub fn transfer_all_leadership(&self, time_limit: Duration) -> BoxFuture<'_, ()> {

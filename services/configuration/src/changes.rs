@@ -1,6 +1,9 @@
 //! Computes the difference between two sets of configured resources.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use api_types::config::{ConfigChanges, ResourceIds};
 use config::canonical::digest;
@@ -98,9 +101,13 @@ impl Active {
     /// Describes each object that was added, changed or removed since `before`.
     pub(crate) fn changed_objects(&self, before: &Self) -> Vec<String> {
         let digests = |active: &Self| {
-            let all = active.composed.objects.iter();
-            all.map(|one| (format!("{} {}", one.kind.noun, one.name), digest(one.document.clone())))
-                .collect::<BTreeMap<_, _>>()
+            // Groups in different rule files may have the same name.
+            let mut all = BTreeMap::<String, BTreeSet<String>>::new();
+            for object in &active.composed.objects {
+                let name = format!("{} {}", object.kind.noun, object.name);
+                all.entry(name).or_default().insert(digest(object.document.clone()));
+            }
+            all
         };
         let (mut removed, mut lines) = (digests(before), Vec::new());
         for (name, digest) in digests(self) {

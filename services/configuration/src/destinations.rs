@@ -75,3 +75,25 @@ fn routing(values: &Map<String, Value>, global: &Map<String, Value>) -> RequestR
         hosts.map(|(_, host)| host.as_str().map_or_else(|| host.to_string(), str::to_owned));
     RequestRouting::new(hosts.chain(word(&tls["server_name"])).collect(), proxy, verify)
 }
+
+/// Returns the targets of a scrape job; none if it discovers or relabels them.
+pub(crate) fn static_targets(job: &Value) -> Vec<SecretDestination> {
+    let mut keys = job.as_object().into_iter().flatten();
+    if keys.any(|(key, _)| key.ends_with("_sd_configs") || key == "relabel_configs") {
+        return Vec::new();
+    }
+    let (tls, scheme) = (&job["tls_config"], job["scheme"].as_str().unwrap_or("http"));
+    let routing = RequestRouting::new(
+        Vec::from_iter(word(&tls["server_name"])),
+        None,
+        tls["insecure_skip_verify"] != true,
+    );
+    let groups = job["static_configs"].as_array().into_iter().flatten();
+    if groups.clone().any(|group| !group["labels"]["__scheme__"].is_null()) {
+        return Vec::new();
+    }
+    let targets =
+        groups.flat_map(|group| model::decode::texts(&group["targets"]).unwrap_or_default());
+    let urls = targets.filter_map(|target| format!("{scheme}://{target}").parse().ok());
+    urls.flat_map(|url| routing.destinations(&url)).collect()
+}

@@ -9,6 +9,7 @@ use crate::{Configuration, peers::Survey};
 
 impl Configuration {
     pub(crate) fn record_survey(&self, survey: &Survey) {
+        self.shards().set_nodes_without_key(self.nodes_without_key(survey));
         let mut drift = compare(survey);
         let conflicts = self.conflicts().into_iter().map(|detail| ("resources".to_owned(), detail));
         drift.differences.extend(conflicts);
@@ -76,6 +77,10 @@ fn compare(survey: &Survey) -> ConfigDrift {
         of_nodes.extend(
             rejection.map(|first| (name.clone(), format!("has rejected its files: {first}"))),
         );
+    }
+    // The survey is in the order of joining, which means nothing to a reader.
+    for names in sections.values_mut().flat_map(BTreeMap::values_mut) {
+        names.sort_unstable();
     }
     let different = sections.iter().filter(|(_, groups)| groups.len() > 1);
     let differences = different.map(|(section, groups)| {

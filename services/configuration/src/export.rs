@@ -8,7 +8,7 @@ use client::secrets::{Secret, SecretValue};
 use model::{
     decode::word,
     kind::ValueType,
-    origins::{RequestRouting, SecretDestination},
+    origins::SecretDestination,
     redact::{is_secret, url},
 };
 use serde_json::{Map, Value, json};
@@ -86,7 +86,7 @@ fn extract(
 
 fn recipients(mapping: &Mapping<'_>, outer: &[SecretDestination]) -> Vec<SecretDestination> {
     if mapping.declares("job_name") {
-        return static_targets(&Value::Object(mapping.values.clone()));
+        return destinations::static_targets(&Value::Object(mapping.values.clone()));
     }
     if !destinations::has_address(mapping.keys) {
         return outer.to_vec();
@@ -98,25 +98,6 @@ fn recipients(mapping: &Mapping<'_>, outer: &[SecretDestination]) -> Vec<SecretD
     };
     let own = destinations::of(mapping.keys, mapping.values, &Map::new(), &lookup);
     if mapping.declares("token_url") && !outer.is_empty() { [outer, &own].concat() } else { own }
-}
-
-/// Returns none if a job discovers or relabels its targets, which are then unknown.
-fn static_targets(job: &Value) -> Vec<SecretDestination> {
-    let mut keys = job.as_object().into_iter().flatten();
-    if keys.any(|(key, _)| key.ends_with("_sd_configs") || key == "relabel_configs") {
-        return Vec::new();
-    }
-    let (tls, scheme) = (&job["tls_config"], job["scheme"].as_str().unwrap_or("http"));
-    let routing = RequestRouting::new(
-        Vec::from_iter(word(&tls["server_name"])),
-        None,
-        tls["insecure_skip_verify"] != true,
-    );
-    let groups = job["static_configs"].as_array().into_iter().flatten();
-    let targets =
-        groups.flat_map(|group| model::decode::texts(&group["targets"]).unwrap_or_default());
-    let urls = targets.filter_map(|target| format!("{scheme}://{target}").parse().ok());
-    urls.flat_map(|url| routing.destinations(&url)).collect()
 }
 
 /// Returns true if a receiver's headers, payload or URLs seem to contain a credential.

@@ -186,7 +186,13 @@ impl Files {
         let included =
             patterns.keys().chain(alerts.keys()).chain(history.keys()).map(PathBuf::from);
         let key_file = local["encryption"]["key_file"].as_str().map(|file| base.join(file));
-        let own = [inputs.path.clone(), Some(base.join("conf.d/*.yaml")), key_file];
+        // A `.yml` file there is an error, which must not wait for the next start.
+        let own = [
+            inputs.path.clone(),
+            Some(base.join("conf.d/*.yaml")),
+            Some(base.join("conf.d/*.yml")),
+            key_file,
+        ];
         Self {
             patterns: own.into_iter().flatten().chain(included).collect(),
             needs_restart: Vec::new(),

@@ -8,11 +8,14 @@ use std::{
 };
 
 use config::ConfigProblem;
-use model::decode::Problems;
+use model::decode::{Problems, child};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::error::located;
+use crate::{
+    error::located,
+    kind::{self, Kind},
+};
 
 /// The key of the recording in a document of settings.
 pub(crate) const KEY: &str = "included";
@@ -58,6 +61,46 @@ impl Included {
     pub(crate) fn is_empty(&self) -> bool {
         self.patterns.is_empty() && self.alerts.is_empty() && self.history.is_empty()
     }
+}
+
+/// A place in an included file that may have a list of objects.
+pub(crate) struct ObjectList {
+    pub(crate) kind: &'static Kind,
+    /// The path of the file.
+    pub(crate) file: String,
+    /// The pointer of the list in the document of settings.
+    pub(crate) pointer: String,
+}
+
+/// Finds the lists of objects in the files that a document of settings includes.
+pub(crate) fn object_lists(document: &Value) -> Vec<ObjectList> {
+    let has_alertmanager_file = document["alerts"]["alertmanager_config_file"].is_string();
+    let mut lists = Vec::new();
+    for section in ["alerts", "history"] {
+        for (file, content) in document[KEY][section].as_object().into_iter().flatten() {
+            let root = child(&format!("/{KEY}/{section}"), file);
+            let mut add = |kind: &'static Kind, pointer: String| {
+                lists.push(ObjectList { kind, file: file.clone(), pointer });
+            };
+            for pointer in rule_group_lists(content, &root) {
+                add(kind::RULE_GROUPS, pointer);
+            }
+            add(kind::SCRAPE_JOBS, child(&root, "scrape_configs"));
+            if has_alertmanager_file {
+                add(kind::RECEIVERS, child(&root, "receivers"));
+            }
+        }
+    }
+    lists
+}
+
+/// A rule file is plain, a `PrometheusRule`, or a list of these. Several documents are parsed as a list.
+fn rule_group_lists(content: &Value, at: &str) -> Vec<String> {
+    let mut pointers = vec![format!("{at}/groups"), format!("{at}/spec/groups")];
+    for (index, item) in content["items"].as_array().into_iter().flatten().enumerate() {
+        pointers.extend(rule_group_lists(item, &format!("{at}/items/{index}")));
+    }
+    pointers
 }
 
 impl Reader {

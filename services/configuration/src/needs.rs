@@ -8,7 +8,7 @@ use model::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::{Configuration, Error, Files, apply::Trial};
+use crate::{Active, Configuration, Error, Files, apply::Trial};
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 enum Need {
@@ -126,6 +126,15 @@ impl Configuration {
         let trial = Trial { needs: Some(needs), ..Trial::default() };
         let outcome = self.try_everywhere(&self.survey().await, trial).await;
         outcome.err().map(Error::into_lines).unwrap_or_default()
+    }
+
+    /// Describes the checks from the API that lack a secret after the files have changed the secrets. That is no error,
+    /// because a check must not keep anyone from revoking a secret. Blocks.
+    pub(crate) fn broken_api_checks(&self, before: &Active, after: &Active) -> Vec<String> {
+        if before.secrets == after.secrets {
+            return Vec::new();
+        }
+        self.needs_of(|owner| *owner == model::Owner::Api).unmet(&self.files(), &after.secrets)
     }
 
     /// Returns the needs of the configuration's resources. Blocks.

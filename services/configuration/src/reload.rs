@@ -150,6 +150,8 @@ impl Configuration {
         let last_change = self.0.report.lock().changes.clone();
         let mut warnings = self.warnings(&after, &after.layers.version);
         warnings.extend(limited(after.warnings.iter().map(ToString::to_string).collect()));
+        let broken = self.blocking(move |this| this.broken_api_checks(&before, &after)).await?;
+        warnings.extend(limited(broken));
         Ok(Reloaded { reloaded: true, last_change, nodes, warnings, adopted })
     }
 
@@ -304,6 +306,15 @@ impl Configuration {
         let mut all: Vec<_> = replaced
             .map(|what| format!("the applied configuration replaces {what} in the nodes' files"))
             .collect();
+        let hidden = active.layers.objects.iter().filter(|object| {
+            object.kind == kind::SECRETS && own.secrets.contains_key(&object.name)
+        });
+        all.extend(hidden.map(|secret| {
+            format!(
+                "the secret `{}` in this node's files hides the stored one; delete one of them",
+                secret.name
+            )
+        }));
         if version.applied_resources().is_some() {
             all.extend((own.resource_count > 0).then(|| NOT_LOADED.to_owned()));
         } else if version.files_have_resources() && !own.resources_ballot.is_declared {

@@ -3,7 +3,7 @@
 //! Invariant: a secret with `origins` is resolved only if all its destinations are among them. A scrape job discovers
 //! its targets later, so it gets the origins to check for each request.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, rc::Rc};
 
 use client::secrets::{Secret, SecretValue};
 use model::{
@@ -38,6 +38,8 @@ struct Recipients {
     /// True if there is a further server, whose address is invalid or in a file.
     has_unknown_server: bool,
     job: Option<String>,
+    /// The job's targets, as far as they are known before it runs.
+    targets: Rc<[SecretDestination]>,
     /// The `global` that receivers inherit from, as it is written.
     global: Map<String, Value>,
     /// The receivers that inherit from it.
@@ -69,6 +71,7 @@ impl Resolver<'_> {
             servers: outer.servers.clone(),
             has_unknown_server: outer.has_unknown_server,
             job: outer.job.clone(),
+            targets: Rc::clone(&outer.targets),
             global: outer.global.clone(),
             receivers: Vec::new(),
         };
@@ -87,6 +90,7 @@ impl Resolver<'_> {
         } else if mapping.declares("job_name") {
             inner.job = values.get("job_name").and_then(|name| word(name).ok());
             inner.has_unknown_server = inner.job.is_none();
+            inner.targets = destinations::static_targets(&Value::Object(values.clone())).into();
         } else if destinations::has_address(mapping.keys) {
             // Only integrations inherit, and only they have this key.
             let none = Map::new();
@@ -166,6 +170,10 @@ impl Resolver<'_> {
         let (key, value) = match self.authorize(&name, &at, recipients) {
             Ok(secret) => {
                 if let Some(job) = recipients.job.clone().filter(|_| !secret.origins.is_empty()) {
+                    // Only a warning, because the job's other targets work.
+                    if let Err(detail) = check_origins(&name, secret, &recipients.targets) {
+                        problems.warn(at, detail);
+                    }
                     bindings.entry(job).or_default().insert(name, secret.origins.clone());
                 }
                 match &secret.value {
@@ -209,12 +217,15 @@ impl Resolver<'_> {
                  is a secret"
             ));
         }
-        let is_allowed =
-            |to: &&SecretDestination| secret.origins.iter().any(|origin| origin.allows(to));
-        match recipients.servers.iter().find(|to| !is_allowed(to)) {
-            Some(to) => Err(format!("the `origins` of the secret `{name}` do not include {to}")),
-            None => Ok(secret),
-        }
+        check_origins(name, secret, &recipients.servers).map(|()| secret)
+    }
+}
+
+fn check_origins(name: &str, secret: &Secret, servers: &[SecretDestination]) -> Result<(), String> {
+    let is_allowed = |to: &SecretDestination| secret.origins.iter().any(|origin| origin.allows(to));
+    match servers.iter().find(|to| !is_allowed(to)) {
+        Some(to) => Err(format!("the `origins` of the secret `{name}` do not include {to}")),
+        None => Ok(()),
     }
 }
 

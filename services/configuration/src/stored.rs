@@ -1,6 +1,9 @@
 //! The records of the objects that the API owns.
 
-use std::collections::BTreeMap;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    io,
+};
 
 use client::secrets::{Secret, SecretValue};
 use model::{
@@ -8,7 +11,7 @@ use model::{
     decode::{Fields, Problem, Problems, texts},
     redact::REDACTED,
 };
-use raft::Shards;
+use raft::{GroupBackup, Shards};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use series::Scope;
@@ -18,6 +21,7 @@ use crate::{
     Keyring,
     encryption::Content,
     kind::{self, Kind},
+    version::Version,
 };
 
 /// Each kind has its own, lower limits.
@@ -102,6 +106,28 @@ pub(crate) fn load(shards: &Shards, keyring: &Keyring) -> Vec<ApiObject> {
     all
 }
 
+impl Keyring {
+    /// Returns the ids of the keys that a backup of `meta` needs, and that are not among these.
+    ///
+    /// # Errors
+    /// The backup is damaged.
+    pub fn missing_for(&self, meta: &GroupBackup) -> io::Result<BTreeSet<String>> {
+        let is_object = |key: &str| {
+            key.starts_with(Prefix::Object.as_str()) || key.starts_with(Prefix::Receiver.as_str())
+        };
+        let objects = meta
+            .records()?
+            .into_iter()
+            .filter(|(key, _)| is_object(key))
+            .filter_map(|(_, bytes)| serde_json::from_slice::<StoredObject>(&bytes).ok());
+        let applied = meta.config()?.and_then(|stored| Version::parse(&stored).applied);
+        let contents =
+            objects.map(|object| object.content).chain(applied.map(|layer| layer.settings));
+        let needed = contents.filter_map(|content| content.key_id().map(str::to_owned));
+        Ok(needed.filter(|id| self.ids().all(|own| own != id)).collect())
+    }
+}
+
 /// Returns the secrets among the objects that this node can read.
 pub(crate) fn secrets(objects: &[ApiObject]) -> BTreeMap<String, Secret> {
     let stored = objects.iter().filter(|object| object.kind == kind::SECRETS);
@@ -119,8 +145,9 @@ pub(crate) fn secret(document: &Value) -> Result<Secret, Vec<Problem>> {
                 "this is the placeholder of a hidden value; send the value itself".to_owned()
             );
         }
-        let text =
-            value.as_str().filter(|text| !text.trim().is_empty() && text.len() <= MAX_SECRET_BYTES);
+        // Editors on Windows add a byte order mark, which is also dropped from secret files.
+        let text = value.as_str().map(|text| text.trim_start_matches('\u{feff}'));
+        let text = text.filter(|text| !text.trim().is_empty() && text.len() <= MAX_SECRET_BYTES);
         text.map(|text| SecretValue::Stored(text.into()))
             .ok_or_else(|| format!("expected a string of 1 to {MAX_SECRET_BYTES} bytes"))
     };

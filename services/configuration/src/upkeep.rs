@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 
 use client::secrets::SecretValue;
+use model::NodeId;
 use serde_json::{Value, json};
 use tracing::info;
 
@@ -40,6 +41,20 @@ impl Configuration {
         let chosen = if is_complete { first } else { known.find(is_in_use).or(first) };
         let detail = "the nodes have no key of `encryption.key_file` in common; give them the same file, and reload";
         chosen.map(|id| Some(id.to_owned())).ok_or_else(|| Error::Conflict(detail.to_owned()))
+    }
+
+    /// Returns the nodes that lack a key which is in use and which another node has. As the leader of `meta`, such a
+    /// node would notify none of the encrypted receivers, not even of its own problem.
+    pub(crate) fn nodes_without_key(&self, survey: &Survey) -> BTreeSet<NodeId> {
+        let active = self.latest();
+        let in_use: BTreeSet<&str> = active.key_ids().flatten().collect();
+        let available = survey.reachable().flat_map(|(_, status)| &status.keys);
+        let needed: BTreeSet<&String> =
+            available.filter(|id| in_use.contains(id.as_str())).collect();
+        let lacking = survey
+            .reachable()
+            .filter(|(_, status)| needed.iter().any(|id| !status.keys.contains(id)));
+        lacking.map(|(member, _)| member.id).collect()
     }
 
     /// Runs on the leader of `meta`.

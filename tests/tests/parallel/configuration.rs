@@ -1,9 +1,11 @@
 //! One configuration for a node or a cluster, from files, `config apply` and the API.
 
+mod backups;
 mod files;
 mod growth;
 mod objects;
 mod random_steps;
+mod rule_files;
 mod secrets;
 
 use std::{

@@ -68,6 +68,19 @@ impl<'a> Cluster<'a> {
         voters.filter(|id| self.can_take(*id) && !group.lagging.contains(id))
     }
 
+    /// Returns true if the node has all encryption keys that are in use.
+    pub(super) fn has_keys(&self, id: NodeId) -> bool {
+        !self.policy.without_key.contains(&id)
+    }
+
+    /// Narrows possible leaders to those with all keys, if there are any.
+    pub(super) fn prefer_with_keys(&self, mut nodes: Vec<NodeId>) -> Vec<NodeId> {
+        if nodes.iter().any(|id| self.has_keys(*id)) {
+            nodes.retain(|id| self.has_keys(*id));
+        }
+        nodes
+    }
+
     /// Returns the node's short name, for lists.
     pub(super) fn name(&self, id: NodeId) -> String {
         match self.node(id) {

@@ -55,8 +55,8 @@ impl<'a> LeaderCounts<'a> {
     /// Returns a group's leader and eligible voters, if its leader is known.
     pub(super) fn seat(&self, number: u64, group: &Group) -> Option<MovableLeader> {
         let leader = self.cluster.leader(group)?;
-        let mut eligible: Vec<_> =
-            self.cluster.successors(group).filter(|id| !group.full.contains(id)).collect();
+        let with_space = self.cluster.successors(group).filter(|id| !group.full.contains(id));
+        let mut eligible = self.cluster.prefer_with_keys(with_space.collect());
         if eligible.iter().any(|id| self.preferred(*id)) {
             eligible.retain(|id| self.preferred(*id));
         }

@@ -39,7 +39,11 @@ impl GroupMove<'_> {
             return self.leaderless();
         };
         let successors = self.successors(&self.aim.voters);
-        match cluster.leaving(leader).or_else(|| self.is_full(leader, &successors)) {
+        let reason = cluster
+            .leaving(leader)
+            .or_else(|| self.is_full(leader, &successors))
+            .or_else(|| self.lacks_key(leader, &successors));
+        match reason {
             Some(reason) if !successors.is_empty() => Next::HandOver { heirs: successors, reason },
             _ if self.is_at_target() => self.learners(),
             _ => match self.towards(leader) {
@@ -93,13 +97,21 @@ impl GroupMove<'_> {
         gives_way.then(|| format!("the disk of {} is full", self.cluster.label(leader)))
     }
 
-    /// Returns the staying voters that can lead now, preferring those whose disk is not full.
+    /// Returns a reason to transfer leadership if the leader lacks an encryption key and a successor does not.
+    fn lacks_key(&self, leader: NodeId, successors: &[NodeId]) -> Option<String> {
+        let cluster = self.cluster;
+        let gives_way =
+            !cluster.has_keys(leader) && successors.iter().any(|id| cluster.has_keys(*id));
+        gives_way.then(|| format!("{} lacks an encryption key", cluster.label(leader)))
+    }
+
+    /// Returns the staying voters that can lead now, preferring those whose disk is not full, then those with all keys.
     fn successors(&self, set: &BTreeSet<NodeId>) -> Vec<NodeId> {
         let successors = self.cluster.successors(self.group);
         let successors = successors.filter(|id| set.contains(id) && self.aim.voters.contains(id));
         let (full, with_space): (Vec<_>, Vec<_>) =
             successors.partition(|id| self.group.full.contains(id));
-        if with_space.is_empty() { full } else { with_space }
+        self.cluster.prefer_with_keys(if with_space.is_empty() { full } else { with_space })
     }
 
     fn towards(&self, leader: NodeId) -> Next {

@@ -1,11 +1,11 @@
 //! Exports a group's state for a backup: a snapshot plus a summary of its contents.
 
-use std::{io, sync::Arc};
+use std::{collections::BTreeMap, io, sync::Arc};
 
 use model::{ShardId, WallTime};
 use serde::{Deserialize, Serialize};
 
-use super::{Consistency, events::corrupt};
+use super::{ConfigVersion, Consistency, events::corrupt};
 use crate::{
     base::error::ReadError,
     group::machine::Replica,
@@ -55,6 +55,22 @@ impl GroupBackup {
             return Ok(());
         }
         Err(io::Error::new(io::ErrorKind::InvalidData, "its contents do not match its summary"))
+    }
+
+    /// Returns the active records of the key-value store, by key.
+    ///
+    /// # Errors
+    /// A record is invalid.
+    pub fn records(&self) -> io::Result<BTreeMap<String, Arc<[u8]>>> {
+        Ok(load(self)?.kv.records)
+    }
+
+    /// Returns the active version of the configuration, which only `meta` has.
+    ///
+    /// # Errors
+    /// A record is invalid.
+    pub fn config(&self) -> io::Result<Option<ConfigVersion>> {
+        Ok(load(self)?.config.map(ConfigVersion::from))
     }
 }
 

@@ -136,5 +136,14 @@ async fn a_watching_node_follows_its_rule_files_and_survives_an_invalid_one() ->
     .await?;
 
     node.configure(&config(&merged(&sections, &json!({"resources": [heartbeat("new")]}))))?;
-    WAIT.until("the new main file is active", || client.resource("service:new")).await.map(drop)
+    WAIT.until("the new main file is active", || client.resource("service:new")).await?;
+
+    fs::create_dir(node.dir().join("conf.d"))?;
+    fs::write(node.dir().join("conf.d/shop.yml"), "resources: []")?;
+    WAIT.until("a file that would prevent the next start is reported", async || {
+        let refusal = get(&client, "config").await?["last_refusal"].to_string();
+        ensure!(refusal.contains("shop.yml"), "{refusal}");
+        Ok(())
+    })
+    .await
 }

@@ -6,12 +6,13 @@ use std::{
 };
 
 use anyhow::{Result, ensure};
-use bellwether_tests::{Client, Method, Node, Wait, receiver::Receiver};
+use bellwether_tests::{Client, Cluster, Method, Node, Wait, cluster::status, receiver::Receiver};
 use serde_json::{Value, json};
 
 use super::{
-    APPLY, WAIT, calls_with_token, config, endpoint, expect_status, get, merged, put, reload,
-    scrape_job, start_mock, store, tokens_arrive, webhook, write_keys,
+    APPLY, WAIT, calls_with_token, config, endpoint, expect_status, firing_group, get, is_notified,
+    items, merged, put, reconfigure, reload, scrape_job, start_mock, store, tokens_arrive, webhook,
+    write_keys,
 };
 
 /// Time limit for a node to work after a start, in an attempt that may fail.
@@ -137,4 +138,69 @@ async fn after_a_key_rotation_a_node_needs_only_the_new_key() -> Result<()> {
         write_keys(&keys, &[NEW, OLD])?;
         node.launch().await?;
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_secret_that_cannot_work_is_reported() -> Result<()> {
+    let mock = start_mock()?;
+    let node = Node::start(&config(&json!({}))).await?;
+    let client = node.client();
+    let started = Instant::now();
+    store(&client, "secrets/token", &json!({"value": "\u{feff}marked", "origins": [mock.url]}))
+        .await?;
+    for (path, body) in users_of("token", "inside", &mock) {
+        store(&client, &path, &body).await?;
+    }
+    tokens_arrive(&mock, &[("/check", "marked"), ("/job", "marked")], started).await?;
+
+    let outside = start_mock()?;
+    let [_, (path, job)] = users_of("token", "outside", &outside);
+    expect_status(&put(&client, &path, &job).await?, 400, "a target outside the origins")?;
+
+    fs::write(node.dir().join("token"), "of-the-file")?;
+    let secrets = json!({"token": {"file": "token", "origins": [outside.url]}});
+    let report = reconfigure(&node, &json!({"secrets": secrets})).await?.success()?.json();
+    for text in ["hides the stored one", "endpoint:inside", "scrape job inside"] {
+        ensure!(report["warnings"].to_string().contains(text), "{text} is missing: {report}");
+    }
+    WAIT.until("the job withholds the secret when it runs", async || {
+        let targets = get(&client, "targets").await?;
+        ensure!(targets.to_string().contains("`origins`"), "{targets}");
+        Ok(())
+    })
+    .await?;
+    assert_eq!(calls_with_token(&mock, "/", "of-the-file", started), 0);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn nodes_without_the_key_leave_the_leadership_to_one_that_has_it() -> Result<()> {
+    let mock = start_mock()?;
+    let mut cluster = Cluster::prepare(3, &config(&json!({"encryption": {"key_file": "keys"}})))?;
+    for node in &cluster.nodes {
+        write_keys(&node.dir().join("keys"), &[1])?;
+    }
+    cluster.launch().await?;
+    let client = cluster.nodes[2].client();
+    store(&client, "receivers/ops", &webhook(&mock, "/hook")).await?;
+
+    // The node with the key returns last, so that another one leads by then.
+    cluster.nodes.iter_mut().try_for_each(Node::kill)?;
+    for node in &mut cluster.nodes[..2] {
+        write_keys(&node.dir().join("keys"), &[2])?;
+        node.start_process()?;
+    }
+    cluster.nodes[0].ready(WAIT.limit).await?;
+    cluster.nodes[2].launch().await?;
+    WAIT.until("n3 leads every group", async || {
+        let view = status(&client).await?;
+        let third = items(&view["nodes"]).iter().find(|node| node["name"] == "n3");
+        for group in items(&view["shards"]).iter().chain([&view["meta"]]) {
+            ensure!(third.is_some_and(|node| node["node_id"] == group["leader"]), "{view}");
+        }
+        Ok(())
+    })
+    .await?;
+    store(&client, "rule-groups/late", &firing_group("AfterRestart")).await?;
+    is_notified(&mock, "/hook", "AfterRestart").await
 }
