@@ -43,8 +43,8 @@ function skip(window: MaintenanceWindow): void {
   });
 }
 
-const repeats = ({ schedule, time_zone }: MaintenanceWindow) =>
-  schedule ? `${describeSchedule(schedule)} (${time_zone})` : "No";
+const describe = ({ name, reason, schedule, time_zone }: MaintenanceWindow) =>
+  (reason || name) + (schedule ? ` · ${describeSchedule(schedule)} (${time_zone})` : "");
 const hasBegun = (window: MaintenanceWindow) => Date.parse(window.starts_at) <= now();
 
 const hasEnded = (window: MaintenanceWindow) => Date.parse(window.ends_at) <= now();
@@ -96,13 +96,20 @@ function WindowTable({ all, columns }: { all: MaintenanceWindow[]; columns: Colu
 export function MaintenanceWindows({ all }: { all: MaintenanceWindow[] }) {
   const { canWrite } = usePermissions();
   const columns: Column<MaintenanceWindow>[] = [
-    { name: "Resources", kind: "wide", cell: (window) => <Covered window={window} /> },
-    { name: "Reason", cell: ({ name, reason }) => reason || name },
+    {
+      name: "Resources and reason",
+      kind: "wide",
+      cell: (window) => (
+        <>
+          <Covered window={window} />
+          <p className="muted">{describe(window)}</p>
+        </>
+      ),
+    },
     { name: "State", cell: (window) => <Badge>{stateOf(window)}</Badge> },
     { name: "Starts", cell: ({ starts_at }) => formatTimestamp(starts_at) },
     { name: "Ends", cell: ({ ends_at }) => (ends_at.startsWith("9999") ? "Never" : formatTimestamp(ends_at)) },
   ];
-  if (all.some(({ schedule }) => schedule)) columns.push({ name: "Repeats", cell: repeats });
   if (canWrite) columns.push({ name: "Actions", cell: (window) => <WindowActions window={window} /> });
   const sorted = all.toSorted(
     (a, b) => Number(hasEnded(a)) - Number(hasEnded(b)) || a.starts_at.localeCompare(b.starts_at),

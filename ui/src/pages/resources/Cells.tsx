@@ -28,6 +28,8 @@ export function HeaderCells({ history }: { history?: RecentRows }) {
 }
 
 function Status({ row }: { row: Row }) {
+  // The URL has a column of its own, and would push the error out of view.
+  const reason = readableReason(row).replace(` ${row.target} returned`, " returned");
   return (
     <>
       <div>
@@ -36,7 +38,7 @@ function Status({ row }: { row: Row }) {
           for <Age since={row.health_since} />
         </span>
       </div>
-      {row.reason && <small title={row.reason}>{readableReason(row)}</small>}
+      {row.reason && <small title={row.reason}>{reason}</small>}
     </>
   );
 }

@@ -1,5 +1,5 @@
 import { useVirtualizer } from "@tanstack/react-virtual";
-import { type KeyboardEvent, useEffect, useRef } from "react";
+import { type KeyboardEvent, useEffect, useMemo, useRef } from "react";
 import { number } from "../../base/format";
 import { useFreezeOnHover } from "../../components/useFreezeOnHover";
 import type { Row } from "../../live/fleet";
@@ -44,10 +44,16 @@ export function Rows({ rows: fresh, byId, queryKey, selected, onSelect }: Props)
   const history = useRecent(items.map(({ index }) => (rows[index] as Row).resource_id));
   const toggle = (id: string) =>
     onSelect?.(new Set(selected.has(id) ? [...selected].filter((one) => one !== id) : [...selected, id]));
+  const hasNewOrder = useMemo(
+    () =>
+      rows !== fresh &&
+      (rows.length !== fresh.length || rows.some((row, n) => row.resource_id !== fresh[n]?.resource_id)),
+    [rows, fresh],
+  );
   const isAll = selected.size > 0;
   return (
     <div className="card rows" {...pointer}>
-      {rows !== fresh && (
+      {hasNewOrder && (
         <button type="button" className="primary pending-changes" onClick={release}>
           {fresh.length > rows.length ? `${number(fresh.length - rows.length)} new` : "Refresh list"}
         </button>
@@ -63,6 +69,9 @@ export function Rows({ rows: fresh, byId, queryKey, selected, onSelect }: Props)
                     <input
                       type="checkbox"
                       checked={isAll}
+                      ref={(box) => {
+                        if (box) box.indeterminate = isAll && selected.size < rows.length;
+                      }}
                       onChange={() =>
                         onSelect(new Set(isAll ? [] : rows.slice(0, MAX_SELECTED).map((row) => row.resource_id)))
                       }
