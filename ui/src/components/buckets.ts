@@ -98,7 +98,7 @@ export function bucketGrid(series: Series[]): BucketGrid {
 const NEAR_ZERO = 1e-30;
 
 export function formatBound(bound: number, unit?: string): string {
-  if (!Number.isFinite(bound)) return bound > 0 ? "∞" : "";
+  if (!Number.isFinite(bound)) return bound > 0 ? "+Inf" : "";
   return formatValue(Math.abs(bound) < NEAR_ZERO ? 0 : bound, unit);
 }
 

@@ -42,6 +42,30 @@ const hideTypingFromPage = EditorView.domEventObservers({
   },
 });
 
+/** Chrome would copy the colour of overtyped text into a `style` attribute, which violates the policy too. */
+const overtypeWithoutStyle = EditorView.domEventHandlers({
+  beforeinput(event, view) {
+    // In a shadow root, Chrome's event has no target ranges. Other browsers do not have this method there.
+    const selection = (view.root as Partial<Document>).getSelection?.();
+    const range = selection?.rangeCount ? selection.getRangeAt(0) : undefined;
+    const text = event.data;
+    if (event.inputType !== "insertText" || !text || !range || range.collapsed) return false;
+    const from = view.posAtDOM(range.startContainer, range.startOffset);
+    const to = view.posAtDOM(range.endContainer, range.endOffset);
+    const insert = view.state.toText(text);
+    const replace = () =>
+      view.state.update({
+        changes: { from, to, insert },
+        selection: { anchor: from + insert.length },
+        userEvent: "input.type",
+      });
+    // One of the input handlers encloses the selection if a bracket is typed.
+    const isHandled = view.state.facet(EditorView.inputHandler).some((handle) => handle(view, from, to, text, replace));
+    if (!isHandled) view.dispatch(replace());
+    return true;
+  },
+});
+
 export function createEditor(host: HTMLElement, { label, required, value, change, run }: EditorOptions): Editor {
   const root = host.shadowRoot ?? host.attachShadow({ mode: "open" });
   const language = promqlLanguage();
@@ -63,6 +87,7 @@ export function createEditor(host: HTMLElement, { label, required, value, change
       autocompletion({ icons: false, selectOnOpen: false }),
       placeholder("Type a metric or function name"),
       hideTypingFromPage,
+      overtypeWithoutStyle,
       // Tab and Escape are handled only while suggestions are open. Otherwise they leave the field or the dialog.
       keymap.of([
         { key: "Enter", run: submit, shift: insertNewlineAndIndent },

@@ -15,6 +15,7 @@ const layout = EditorView.theme({
   ".cm-line": { padding: "0 var(--space-3)" },
   ".cm-placeholder": { color: "var(--muted)" },
   "&.cm-focused .cm-matchingBracket": { backgroundColor: "var(--line)" },
+  ".cm-tooltip-below": { marginTop: "var(--space-2)" },
   ".cm-tooltip": {
     border: "1px solid var(--border)",
     borderRadius: "var(--radius)",
