@@ -26,7 +26,7 @@ test("users sign in with a token and see only the controls their role allows", a
   await signIn(page, node.newToken("--role", "viewer", "wall"));
   await expect(page.getByRole("button", { name: "wall" })).toBeVisible();
   await expect(page.getByRole("region", { name: "Summary" })).toContainText("Healthy");
-  await expect(page.getByRole("button", { name: "Maintenance…" })).toBeHidden();
+  await expect(page.getByRole("button", { name: "Maintenance" })).toBeHidden();
   expect(await page.evaluate("document.cookie + JSON.stringify(localStorage)")).not.toContain("bw_");
 
   await page.goto(`${node.url}/ui/cluster`);
@@ -43,7 +43,7 @@ test("users sign in with a token and see only the controls their role allows", a
   await page.getByRole("button", { name: "root" }).click();
   await page.getByRole("button", { name: "Sign out" }).click();
   await signIn(page, node.newToken("--role", "operator", "--selector", "team=shop", "shop"));
-  await expect(page.getByRole("button", { name: "Maintenance…" })).toBeVisible();
+  await expect(page.getByRole("button", { name: "Maintenance" })).toBeVisible();
   await expect(page.getByRole("link", { name: "Cluster" })).toBeHidden();
   await page.getByRole("link", { name: "Overview" }).click();
   await expect(page.getByRole("link", { name: "1 resource" })).toBeVisible();
@@ -59,7 +59,7 @@ test("a threshold change can be previewed, saved and undone", async ({ shop, pag
   await page.goto(`${shop.url}/ui/resources/host:odd`);
   await page.getByRole("button", { name: "Thresholds for cpu_usage_percent" }).click();
   await page.getByRole("spinbutton", { name: "Warning" }).fill("60");
-  await expect(page.getByText(/fired \d+ times? in this time range \(currently 0\)/).first()).toBeVisible();
+  await expect(page.getByText(/Would have fired 1 time in the last 7 days/).first()).toBeVisible();
   await page.getByRole("button", { name: "Save" }).click();
   await expect.poll(thresholds).toMatchObject({ cpu_usage_percent: { warning: 60 } });
   await page.getByRole("button", { name: "Undo" }).click();
@@ -72,13 +72,15 @@ test("a template can be edited and reset, and a Grafana dashboard imported", asy
   await page.goto(`${shop.url}/ui/dashboards/system-overview`);
   await expect(panel("Critical").locator(".stat")).toHaveText("3");
   await press("Edit");
-  await press("Add panel…");
+  await press("Add panel");
   await page.getByRole("dialog").getByLabel("Title").fill("Constant");
   await page.getByLabel("Visualization").selectOption("stat");
   await page.getByLabel("PromQL").fill("vector(42");
   await press("Apply");
-  await expect(page.getByRole("dialog").getByRole("status")).toBeVisible();
+  // Both the preview and the form report the syntax error.
+  await expect(page.getByRole("dialog").getByRole("status")).toHaveCount(2);
   await page.getByLabel("PromQL").fill("vector(42)");
+  await expect(page.getByRole("region", { name: "Preview" }).locator(".stat")).toHaveText("42");
   await press("Apply");
   await press("Save");
   await expect(page.getByText("Dashboard saved.")).toBeVisible();
@@ -90,7 +92,7 @@ test("a template can be edited and reset, and a Grafana dashboard imported", asy
   await expect(panel("Constant")).toBeHidden();
 
   await page.getByRole("navigation").getByRole("link", { name: "Dashboards" }).click();
-  await press("Import…");
+  await press("Import dashboard");
   await page.getByLabel("Dashboard JSON file").setInputFiles(`${GRAFANA}/fleet.json`);
   await expect(page.getByText(/has \d+ panels/)).toBeVisible();
   await press("Import");

@@ -50,7 +50,7 @@ test("an imported dashboard keeps its variables and rows", async ({ start, page 
   page.on("request", (request) => requests.push(request.url()));
 
   await page.goto(`${node.url}/ui/dashboards`);
-  await press("Import…");
+  await press("Import dashboard");
   const file = { name: "queues.json", mimeType: "application/json", buffer: Buffer.from(JSON.stringify(BOARD)) };
   await page.getByLabel("Dashboard JSON file").setInputFiles(file);
   await expect(page.getByText("has 2 panels")).toBeVisible();
