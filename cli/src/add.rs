@@ -17,6 +17,7 @@ use crate::{
     objects::{
         self, ApplyArgs, RESOURCE,
         settings::{Assignment, assign},
+        store,
     },
     output::{Output, note},
     rows::text,
@@ -134,7 +135,8 @@ async fn create(
     output: &Output,
 ) -> Result<Verdict, CliError> {
     let is_heartbeat = args.heartbeat.is_some();
-    let valid = post(client, "validate", declaration).await?;
+    let declaration = &mut declaration.clone();
+    let valid = store::validate(declaration, &args.set, client).await.map_err(explain_rejection)?;
     let id = text(&valid, "id");
     if args.dry_run {
         let yaml = printable_lines(text(&valid, "yaml"));
@@ -184,12 +186,17 @@ async fn show_heartbeat(
 }
 
 async fn post(client: &Client, action: &str, body: &Value) -> Result<Value, CliError> {
-    match client.create(&["api", "v1", "checks", action], body).await {
-        Err(CliError::Api(error)) if !error.field_errors.is_empty() => {
+    let response = client.create(&["api", "v1", "checks", action], body).await;
+    Ok(response.map_err(explain_rejection)?.body)
+}
+
+fn explain_rejection(error: CliError) -> CliError {
+    match error {
+        CliError::Api(error) if !error.field_errors.is_empty() => {
             let errors: Vec<String> = error.field_errors.iter().map(explain).collect();
-            Err(CliError::Failed(errors.join("; ")))
+            CliError::Failed(errors.join("; "))
         }
-        response => Ok(response?.body),
+        other => other,
     }
 }
 

@@ -22,6 +22,7 @@ use crate::{
         store::{self, ABSENT, Change},
     },
     output::Output,
+    rows::text,
     short_names,
 };
 pub(crate) use bulk::Selected;
@@ -146,6 +147,7 @@ async fn clone(args: &CloneArgs, client: &Client, output: &Output) -> Result<Ver
     let mut declaration = store::read(&RESOURCE, &args.original, client).await?.settings;
     declaration["name"] = json!(args.name);
     assign(&mut declaration, &args.set)?;
-    let id = store::propose_id(&declaration, client).await?;
-    edit::save(&RESOURCE, Change::new(&id, declaration, Some(ABSENT)), client, output).await
+    let valid = store::validate(&mut declaration, &args.set, client).await?;
+    let change = Change::new(text(&valid, "id"), declaration, Some(ABSENT));
+    edit::save(&RESOURCE, change, &[], client, output).await
 }

@@ -1,12 +1,13 @@
 //! Resolves short names and display names to resource ids: `shop` stands for `endpoint:shop` or
 //! `deployment:prod:web:shop`.
 //!
-//! An argument with a colon is an id and causes no request. A name that matches nothing stays unchanged, because it may
-//! be the id of a resource that was removed or is not declared yet. The node lists only the caller's scope.
+//! An argument that starts with a type and a colon is an id and causes no request. A name that matches nothing stays
+//! unchanged, because it may be the id of a resource that was removed or is not declared yet.
+//! The node lists only the caller's scope.
 
 use std::collections::BTreeMap;
 
-use model::ResourceId;
+use model::{ResourceId, ResourceType};
 use reqwest::StatusCode;
 use serde_json::Value;
 
@@ -30,8 +31,19 @@ const MAX_LISTED: usize = 10;
 ///
 /// A name matches several ids, or the node cannot list its resources.
 pub async fn resolve(ids: &mut [ResourceId], client: &Client) -> Result<(), CliError> {
-    let names: Vec<&mut ResourceId> =
-        ids.iter_mut().filter(|id| !id.as_str().contains(':')).collect();
+    let mut names: Vec<&mut ResourceId> = Vec::new();
+    for id in ids {
+        // A display name such as `db.example:5432` has the form of an id.
+        let is_name = match id.as_str().split_once(':') {
+            Some((prefix, _)) => {
+                prefix.parse::<ResourceType>().is_err() && is_missing(id.as_str(), client).await
+            }
+            None => true,
+        };
+        if is_name {
+            names.push(id);
+        }
+    }
     if names.is_empty() || (names.len() == 1 && !is_missing(names[0].as_str(), client).await) {
         return Ok(());
     }
@@ -124,11 +136,14 @@ fn unique_match(name: &str, known: &[Value]) -> Result<Option<ResourceId>, CliEr
     }
     let suffix = format!(":{name}");
     let id = |row: &Value| text(row, "resource_id").parse().ok();
-    let matching = known.iter().filter(|row| text(row, "resource_id").ends_with(&suffix));
-    let mut found: Vec<ResourceId> = matching.filter_map(id).collect();
-    if found.is_empty() {
-        found = known.iter().filter(|row| row["name"] == name).filter_map(id).collect();
+    let is_last_segment =
+        |row: &&Value| !name.contains(':') && text(row, "resource_id").ends_with(&suffix);
+    let mut matching: Vec<&Value> = known.iter().filter(is_last_segment).collect();
+    // A renamed resource keeps its id, and must not be mistaken for the one that has its name now.
+    if matching.iter().all(|row| row["name"] != name) {
+        matching.extend(known.iter().filter(|row| row["name"] == name));
     }
+    let mut found: Vec<ResourceId> = matching.into_iter().filter_map(id).collect();
     if found.len() <= 1 {
         return Ok(found.pop());
     }

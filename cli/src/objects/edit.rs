@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 use super::{
     Kind,
     apply::{self, ApplyArgs, show_saved},
-    settings::{Assignment, SettingPath, assign},
+    settings::{Assignment, SettingPath, assign, restore_text, unset},
     store::{self, ABSENT, Change},
 };
 use crate::{
@@ -101,8 +101,7 @@ pub(crate) async fn create(
         assign(&mut change.body, &example.collect::<Vec<_>>())?;
         return save_from_editor(kind, &change, client, output).await;
     }
-    assign(&mut change.body, &args.set)?;
-    save(kind, change, client, output).await
+    save(kind, change, &args.set, client, output).await
 }
 
 pub(crate) async fn edit(
@@ -125,27 +124,31 @@ pub(crate) async fn edit(
     if args.set.is_empty() && args.unset.is_empty() {
         return save_from_editor(kind, &change, client, output).await;
     }
-    for path in &args.unset {
-        path.remove(&mut change.body)?;
-    }
-    assign(&mut change.body, &args.set)?;
-    save(kind, change, client, output).await
+    unset(&mut change.body, &args.unset)?;
+    save(kind, change, &args.set, client, output).await
 }
 
-/// Saves one object, and prints the result.
+/// Applies assignments to one object, saves it, and prints the result.
 pub(crate) async fn save(
     kind: &Kind,
-    change: Change,
+    mut change: Change,
+    assignments: &[Assignment],
     client: &Client,
     output: &Output,
 ) -> Result<Verdict, CliError> {
+    assign(&mut change.body, assignments)?;
     if change.body.get(kind.name_key).is_some() {
         return Err(CliError::Usage(format!(
             "`{}` identifies the {} and cannot be set",
             kind.name_key, kind.noun
         )));
     }
-    let response = store::put(kind, &change, client).await?;
+    let response = loop {
+        match store::put(kind, &change, client).await {
+            Err(error) if restore_text(&mut change.body, assignments, &error) => {}
+            result => break result?,
+        }
+    };
     show_saved(kind, &[change], &response, output)
 }
 

@@ -88,7 +88,7 @@ pub(super) async fn run(
             return super::run_common(&SECRET, verb, client, output).await;
         }
     };
-    save(&SECRET, change, client, output).await
+    save(&SECRET, change, &[], client, output).await
 }
 
 fn change(args: &SetArgs, mut body: Value, version: Option<&str>) -> Result<Change, CliError> {

@@ -1,6 +1,6 @@
 //! `--set PATH=VALUE` and `--unset PATH`, which change one setting of an object.
 
-use std::{path::PathBuf, str::FromStr};
+use std::{collections::BTreeMap, path::PathBuf, str::FromStr};
 
 use config::applied::Draft;
 use serde_json::{Value, json};
@@ -48,8 +48,19 @@ impl FromStr for Assignment {
 }
 
 impl SettingPath {
+    fn json_pointer(&self) -> String {
+        let keys: Vec<String> =
+            self.0.iter().map(|key| key.replace('~', "~0").replace('/', "~1")).collect();
+        format!("/{}", keys.join("/"))
+    }
+
+    /// Orders list indexes as numbers, and a path before those below it.
+    fn sort_key(&self) -> Vec<Result<usize, &str>> {
+        self.0.iter().map(|key| key.parse().map_err(|_| key.as_str())).collect()
+    }
+
     /// Removes the setting, which must exist.
-    pub(super) fn remove(&self, settings: &mut Value) -> Result<(), CliError> {
+    fn remove(&self, settings: &mut Value) -> Result<(), CliError> {
         let (last, parents) = self.0.split_last().expect("a path is never empty");
         let removed = match entry(settings, parents) {
             Ok(Value::Object(keys)) => keys.remove(last),
@@ -74,10 +85,12 @@ impl Assignment {
         Self { path: SettingPath(vec![key.to_owned()]), text: value.to_string() }
     }
 
-    /// Only brackets, braces and quotes start YAML, so that text such as `Shop #1` or `1.10` stays as it was typed.
+    /// Only brackets and braces start YAML, so that text such as `Shop #1` or `1.10` stays as it was typed.
     fn value(&self, previous: &Value) -> Value {
         let text = &self.text;
-        let parsed = if text.starts_with(['[', '{', '"']) {
+        let parsed = if text.starts_with('"') {
+            serde_json::from_str(text).ok()
+        } else if text.starts_with(['[', '{']) {
             let draft = Draft::read(&[PathBuf::from("-")], || Ok(format!("value: {text}")));
             draft.ok().map(|draft| draft.document()["value"].clone())
         } else {
@@ -87,7 +100,7 @@ impl Assignment {
         // Text stays text even if it looks like a number, or like a mapping as a PromQL selector does.
         let is_label = matches!(&self.path.0[..], [.., parent, _] if parent == "labels");
         let is_text = is_label || previous.is_string();
-        let fits = |value: &Value| !is_text || value.is_string() || value.is_array();
+        let fits = |value: &Value| !is_text || value.is_string() || (value.is_array() && !is_label);
         parsed.filter(fits).unwrap_or_else(|| json!(text))
     }
 }
@@ -102,6 +115,37 @@ pub(crate) fn assign(settings: &mut Value, assignments: &[Assignment]) -> Result
         *value = assignment.value(value);
     }
     Ok(())
+}
+
+/// Removes settings. Indexes refer to the lists as they were, so later items are removed first.
+pub(super) fn unset(settings: &mut Value, paths: &[SettingPath]) -> Result<(), CliError> {
+    let sorted: BTreeMap<_, _> = paths.iter().map(|path| (path.sort_key(), path)).collect();
+    sorted.values().rev().try_for_each(|path| path.remove(settings))
+}
+
+/// Restores the text of each assigned value for which the node expects a string, such as `200` or a JSON body.
+///
+/// Only the node knows the type of a key. Returns true if a value changed, which happens at most once for each.
+pub(super) fn restore_text(
+    settings: &mut Value,
+    assignments: &[Assignment],
+    error: &CliError,
+) -> bool {
+    let CliError::Api(rejection) = error else { return false };
+    let expects_text =
+        |detail: &str| detail.contains("expected a string") || detail.ends_with(" characters");
+    let mut is_changed = false;
+    for problem in rejection.field_errors.iter().filter(|one| expects_text(&one.detail)) {
+        if let Some(assignment) =
+            assignments.iter().rfind(|one| one.path.json_pointer() == problem.pointer)
+            && let Some(value) = settings.pointer_mut(&problem.pointer)
+            && !value.is_string()
+        {
+            *value = json!(assignment.text);
+            is_changed = true;
+        }
+    }
+    is_changed
 }
 
 /// Returns the value at a path, and creates what is missing. The index after a list's last item appends one.

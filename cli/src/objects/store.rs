@@ -6,7 +6,10 @@
 use reqwest::{Method, StatusCode, header::ETAG};
 use serde_json::{Value, json};
 
-use super::{Kind, RECEIVER, note_problems};
+use super::{
+    Kind, RECEIVER, note_problems,
+    settings::{Assignment, restore_text},
+};
 use crate::{
     alerting::{notify::warn_if_nothing_matches, texts},
     client::{Client, Query, query_of},
@@ -197,8 +200,22 @@ async fn read_unchanged(kind: &Kind, change: &Change, client: &Client) -> Result
     Ok(current.settings)
 }
 
+/// Validates a declaration, and corrects the types of the values that were assigned to it.
+pub(crate) async fn validate(
+    declaration: &mut Value,
+    assignments: &[Assignment],
+    client: &Client,
+) -> Result<Value, CliError> {
+    loop {
+        match client.create(&["api", "v1", "checks", "validate"], &*declaration).await {
+            Err(error) if restore_text(declaration, assignments, &error) => {}
+            result => return Ok(result?.body),
+        }
+    }
+}
+
 /// Returns the id that the node proposes for a declaration.
 pub(crate) async fn propose_id(declaration: &Value, client: &Client) -> Result<String, CliError> {
-    let valid = client.create(&["api", "v1", "checks", "validate"], declaration).await?.body;
+    let valid = validate(&mut declaration.clone(), &[], client).await?;
     Ok(text(&valid, "id").to_owned())
 }

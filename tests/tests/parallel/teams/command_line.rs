@@ -99,6 +99,32 @@ async fn invite_a_colleague(shell: &Shell<'_>) -> Result<()> {
     shell.prints("bellwether whoami", "operator of resources with team=shop")
 }
 
+async fn change_exactly_what_was_typed(shell: &Shell<'_>) -> Result<()> {
+    const TILL: &str = "v1/infrastructure/resources/endpoint:till";
+    shell.run(
+        "bellwether add $MOCK/till --name till --set check.http.headers.X-Build=41 \
+         --set 'check.http.status=[201, 202, 200]'",
+    )?;
+    shell.run(
+        "bellwether resource edit till --unset check.http.status.0 --unset check.http.status.1 \
+         --unset check.http.headers",
+    )?;
+    shell.expect(TILL, "/check/http/status", json!([200])).await?;
+    for text in ["42", "[beta]", r#""Till" #2"#] {
+        shell.run(&format!(
+            "bellwether resource edit till --set 'description={text}' --set 'labels.note={text}'"
+        ))?;
+        shell.expect(TILL, "/description", text).await?;
+        shell.expect(TILL, "/labels/note", text).await?;
+    }
+
+    shell.run("bellwether resource clone till kiosk --set 'description=[new]'")?;
+    shell.run("bellwether resource edit till --set name=till.example:8080")?;
+    shell.run("bellwether resource edit kiosk --set name=till")?;
+    shell.prints("! bellwether resource delete till", "matches 2 resources")?;
+    shell.prints("bellwether resource delete till.example:8080 kiosk", "(endpoint:till)")
+}
+
 async fn manage_checks(shell: &Shell<'_>) -> Result<()> {
     shell
         .step("Add check", "bellwether add $MOCK/shop --name 'Web shop' --expect 'Add to cart'")?;
@@ -266,6 +292,7 @@ async fn the_everyday_tasks_work_on_the_command_line() -> Result<()> {
     };
     invite_a_colleague(&shell).await?;
     manage_checks(&shell).await?;
+    change_exactly_what_was_typed(&shell).await?;
     add_a_password_and_a_heartbeat(&shell).await?;
     get_paged(&shell).await?;
     plan_work(&shell).await?;
