@@ -7,14 +7,24 @@ use crate::input::{items, parse};
 
 const EXPECTED: &str = "expected kuma.db, or a JSON backup of Uptime Kuma with a `monitorList`";
 
+/// Scripts write backups without ids. The highest numbers are used, to which no `parent` refers.
+fn add_missing_ids(monitors: &mut [Value]) {
+    for (monitor, id) in monitors.iter_mut().rev().zip((0..=u32::MAX).rev()) {
+        if monitor.is_object() && monitor["id"].is_null() {
+            monitor["id"] = id.into();
+        }
+    }
+}
+
 pub(super) fn tables(bytes: &[u8]) -> Result<Value, String> {
     // The YAML parser also reads what editors save, such as UTF-16. Its errors could quote a password.
     let backup: Value = serde_json::from_slice(bytes)
         .or_else(|error| parse(bytes).map_err(|_| format!("{EXPECTED}: {error}")))?;
-    let monitors = backup["monitorList"].as_array().ok_or(EXPECTED)?;
+    let mut monitors = backup["monitorList"].as_array().ok_or(EXPECTED)?.clone();
+    add_missing_ids(&mut monitors);
     let mut tags = Vec::new();
     let mut assignments = Vec::new();
-    for monitor in monitors {
+    for monitor in &monitors {
         let id = Row::new(monitor).and_then(|row| row.id());
         for tag in items(&monitor["tags"]) {
             tags.push(json!({"monitor_id": id, "name": tag["name"], "value": tag["value"]}));

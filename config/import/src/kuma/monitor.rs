@@ -182,6 +182,11 @@ impl<'a> Monitor<'a> {
         let retry_interval = self.row.positive("retry_interval").unwrap_or(interval);
         let failures = (1 + retries * retry_interval / interval).min(MAX_FAILURES);
         draft.resource["failures"] = failures.into();
+        // Retries are how Uptime Kuma gives a job time to finish.
+        let grace = retries * retry_interval % interval;
+        if draft.kind == "push" && grace > 0 {
+            draft.check["grace"] = Millis::from_secs(grace).to_string().into();
+        }
         if failures != retries + 1 {
             draft.notes.push(format!(
                 "`failures` is {failures}, to alert no later than with Retries of {retries}, {retry_interval} s apart"

@@ -303,3 +303,19 @@ fn unusable_input_is_rejected_with_its_cause() {
         assert_rejected(cause);
     }
 }
+
+#[test]
+fn retries_of_a_push_monitor_become_its_grace_period() {
+    let imported = Imported::monitor(
+        &json!({"type": "push", "interval": 3600, "maxretries": 5, "retryInterval": 900}),
+    );
+    assert_eq!(imported.resource("web")["failures"], 2);
+    assert_eq!(imported.resource("web")["check"]["push"]["grace"], "15m");
+}
+
+#[test]
+fn monitor_without_an_id_keeps_its_tags() {
+    let imported =
+        Imported::monitor(&json!({"id": null, "tags": [{"name": "site", "value": "bonn"}]}));
+    assert_eq!(imported.resource("web")["labels"], json!({"site": "bonn"}));
+}
