@@ -3,6 +3,7 @@
 import { useState } from "react";
 import type { TimeRange } from "../api/promql";
 import { now } from "../base/clock";
+import { useQueryParams } from "../base/url";
 import { FieldRow, TextField } from "./fields";
 import { Dialog, Hint, Select } from "./layout";
 import { Form, type ReadField } from "./toasts";
@@ -79,10 +80,24 @@ interface Props extends CustomRangeProps {
   onPreset: (key: string) => void;
 }
 
+/** A link with such a range shows another period, which must not be mistaken for the one that was meant. */
+function hasInvalidRange(parameters: URLSearchParams, isDays = false): boolean {
+  if (!parameters.has("from") && !parameters.has("to")) return false;
+  const from = Date.parse(parameters.get("from") ?? "");
+  const to = Date.parse(parameters.get("to") ?? "");
+  return !(isDays ? from <= to : from < to);
+}
+
 export function RangeSelect({ value, presets, onPreset, ...custom }: Props) {
   const [isOpen, setOpen] = useState(false);
+  const [parameters] = useQueryParams();
   return (
     <>
+      {hasInvalidRange(parameters, custom.isDays) && (
+        <span className="inline-warning" role="alert">
+          The time range in the URL is invalid.
+        </span>
+      )}
       <Select
         label="Time range"
         value={value}
