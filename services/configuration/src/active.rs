@@ -153,12 +153,6 @@ impl Active {
         self.composed.objects.iter().filter(move |object| object.kind == kind)
     }
 
-    /// Returns the path of the main configuration file, if there is one.
-    #[must_use]
-    pub fn main_file(&self) -> Option<&str> {
-        Some(self.composed.main_file.as_str()).filter(|path| !path.is_empty())
-    }
-
     /// Returns the errors that `self` has and `before` does not.
     pub(crate) fn new_errors(&self, before: &Self) -> Vec<Finding> {
         self.errors.iter().filter(|error| !before.errors.contains(error)).cloned().collect()

@@ -84,8 +84,6 @@ struct Piece {
 
 #[derive(Debug, Default)]
 pub(crate) struct Composed {
-    /// The path of the main file; empty for the quick start.
-    pub(crate) main_file: String,
     pub(crate) document: Value,
     pub(crate) objects: Vec<Object>,
     /// By their pointers.
@@ -118,7 +116,7 @@ impl Finding {
 impl Composed {
     /// `files` and `applied` are mappings. `path` is that of the main file.
     pub(crate) fn new(mut files: Value, path: &str, applied: &Value, stored: &[ApiObject]) -> Self {
-        let mut composed = Self { main_file: path.to_owned(), ..Self::default() };
+        let mut composed = Self::default();
         if applied["alerts"]["receivers"].is_array() {
             composed.drop_notifications(&mut files);
         }

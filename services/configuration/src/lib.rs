@@ -53,7 +53,7 @@ use analyzer::doctor::ConfigDrift;
 use api_types::config::{ConfigChanges, ConfigRefusal};
 use client::Client;
 use kit::action::ActionKind;
-use model::{Kinds, kind::Key};
+use model::{Kinds, ResourceId, kind::Key};
 use parking_lot::Mutex;
 use raft::Shards;
 use serde_json::Value;
@@ -201,6 +201,14 @@ impl Configuration {
 
     fn files(&self) -> Arc<Files> {
         Arc::clone(&self.0.files.lock())
+    }
+
+    /// Returns the path of this node's file that declares a configured resource; `None` for the quick start.
+    #[must_use]
+    pub fn file_of_resource(&self, id: &ResourceId) -> Option<String> {
+        let files = self.files();
+        let in_directory = files.places.get(&(settings::RESOURCES, id.to_string()));
+        in_directory.cloned().or_else(|| Some(files.path.as_ref()?.display().to_string()))
     }
 
     /// Returns true if no node runs version 0.3.0, which knows neither versions from files nor most objects.

@@ -68,6 +68,9 @@ pub struct FileSettings {
 /// The main file or the file in `conf.d` that declares each object, by its kind and name.
 pub(crate) type Places = BTreeMap<(&'static str, String), String>;
 
+/// The kind under which [`Places`] has the ids of resources and sources.
+pub(crate) const RESOURCES: &str = "resources";
+
 pub(crate) struct Decoder<'a> {
     pub(crate) build: &'static Build,
     pub(crate) included: &'a Reader,
@@ -126,7 +129,8 @@ pub fn read_settings(
         default_url,
     };
     let document = Value::Object(sections);
-    let places = places(&document, context);
+    let mut places = places(&document, context);
+    places.extend(resource_places(root, context));
     let settings = decoder.decode(document, context);
     let (included, warnings) = included.finish();
     FileSettings { settings, warnings, included, places }
@@ -139,6 +143,27 @@ fn places(document: &Value, context: &Context<'_>) -> Places {
             let file = std::path::absolute(context.file_of(&format!("{}/{index}", kind.list)));
             let key = kind.name_of(item).map(|name| (kind.plural, name));
             all.extend(key.zip(file.ok().map(|file| file.display().to_string())));
+        }
+    }
+    all
+}
+
+/// Omits the resources of the main file, of which there can be very many.
+fn resource_places(root: &mut Fields<'_>, context: &Context<'_>) -> Places {
+    let directory = context.base().join("conf.d");
+    let mut all = Places::new();
+    for list in crate::files::RESOURCE_LISTS {
+        let id_of =
+            if list == RESOURCES { config::declared_id } else { config::declared_source_id };
+        let items = root.raw(list).and_then(Value::as_array).into_iter().flatten();
+        for (index, item) in items.enumerate() {
+            let file = PathBuf::from(context.file_of(&format!("/{list}/{index}")));
+            if file.starts_with(&directory)
+                && let Some(id) = id_of(item)
+                && let Ok(file) = std::path::absolute(file)
+            {
+                all.insert((RESOURCES, id.to_string()), file.display().to_string());
+            }
         }
     }
     all

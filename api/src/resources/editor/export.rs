@@ -49,7 +49,7 @@ pub(crate) async fn get_declaration(
     if let Some(configuration) = &api.hooks().configuration
         && row.resource.identity.owner == Owner::Config
     {
-        exported.file = configuration.latest().main_file().map(str::to_owned);
+        exported.file = configuration.file_of_resource(&id);
     }
     Ok((stamp, tag, Json(exported)).into_response())
 }

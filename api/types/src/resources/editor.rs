@@ -22,7 +22,7 @@ pub struct ExportedDeclaration {
     pub declaration: Map<String, Value>,
     /// The same as a configuration file.
     pub yaml: String,
-    /// The main configuration file, if it or a file in its `conf.d` declares the resource.
+    /// The configuration file that declares the resource, if one does.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub file: Option<String>,

@@ -115,6 +115,9 @@ impl Site {
             "status_pages": [{"name": "shop", "title": "Shop status", "selector": "team=shop"}],
             "dashboards": [{"name": "shop", "title": "Shop"}],
             "links": [{"name": "Logs", "url": format!("{url}/logs?q=${{name}}")}],
+            "quotas": [{"scope": "team=shop", "resources": 4321}],
+            "backup": {"schedule": "0 3 * * *", "destination": self.files.path().join("backups")},
+            "commands": {"succeed": {"path": "true"}},
             "analysis": {"time_zone": "Europe/Berlin"},
             "actions": [{"name": "restart-shop", "selector": "team=shop",
                 "webhook": {"url": format!("{url}/restart")}}],
@@ -203,6 +206,7 @@ async fn observe(node: &Node) -> Result<BTreeMap<String, Value>> {
         ("/api/v1/on-call", "\"duty\""),
         ("/api/v1/on-call", "\"added-duty\""),
         ("/api/v1/config", "Europe/Berlin"),
+        ("/api/v1/config", "4321"),
         ("/status/shop.json", "Shop status"),
         ("/status/added.json", "Added status"),
     ] {

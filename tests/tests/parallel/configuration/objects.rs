@@ -151,6 +151,8 @@ async fn adopting_an_export_keeps_the_ping_url_the_events_and_a_working_receiver
     fs::create_dir(&directory)?;
     fs::write(directory.join("export.yaml"), node.cli_via_socket(&["config", "export"])?)?;
     let report = reload(&client).await?.success()?.json();
+    let declaration = get(&client, &format!("{resource}/declaration")).await?;
+    ensure!(declaration["file"].to_string().contains("conf.d/export.yaml"), "{declaration}");
     for (path, name) in
         [(resource, "service:backup"), ("receivers/ops", "ops"), ("dashboards/shop", "shop")]
     {
