@@ -8,7 +8,9 @@ test.use({ timezoneId: "UTC" });
 test("get a monthly report", async ({ cluster: { node }, operator, page, context }) => {
   await node.declare("service:till", { name: "Kasse Köln", labels: { team: "shop" } });
   await node.declare("service:payroll", { labels: { team: "office" } });
-  const month = new Date().toISOString().slice(0, "YYYY-MM".length);
+  // A month in which the resource existed, even if another one begins during the test.
+  const { health_since } = await node.request("GET", "/api/v1/infrastructure/resources/service:payroll");
+  const month: string = health_since.slice(0, "YYYY-MM".length);
   await expect
     .poll(() => node.request("GET", `/api/v1/uptime/report?month=${month}&format=csv`))
     .toContain("service:payroll");

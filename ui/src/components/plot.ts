@@ -33,7 +33,7 @@ export function plotAxes(element: HTMLElement, vertical: Plot.Axis): Plot.Axis[]
     ticks: { show: false },
   };
   return [
-    { ...style, size: 26, space: 70, values: times },
+    { ...style, size: 26, space: (plot) => (plot.width < 400 ? 50 : 70), values: times },
     { ...style, size: 72, ...vertical },
   ];
 }

@@ -70,7 +70,7 @@ export function Header() {
             </Link>
           ))}
         </nav>
-        <button type="button" className="search" aria-label="Search" onClick={() => setOpen("palette")}>
+        <button type="button" className="search" title="Search" onClick={() => setOpen("palette")}>
           <Search />
           <span>Search</span>
           <kbd>Ctrl K</kbd>

@@ -4,11 +4,6 @@ import { useQuery } from "../api/useQuery";
 import { liveState } from "../live/situation";
 import type { Section, Tab } from "./sections";
 
-/** Shows the current tab on a screen that is too narrow for all of them. */
-function reveal(link: HTMLAnchorElement | null): void {
-  link?.parentElement?.scrollTo({ left: link.offsetLeft - link.offsetWidth });
-}
-
 function TabLink({ tab, isCurrent }: { tab: Tab; isCurrent: boolean }) {
   // A new type of resource adds a cell, and may give the tab its first data.
   const cells = useSyncExternalStore(liveState.subscribe, () => liveState.get().situation?.cells.length);
@@ -16,7 +11,7 @@ function TabLink({ tab, isCurrent }: { tab: Tab; isCurrent: boolean }) {
   // After a failure the tab is shown, so that its page can explain it.
   if (tab.hasData && !data && !failure && !isCurrent) return null;
   return (
-    <Link href={tab.path} aria-current={isCurrent ? "page" : undefined} ref={isCurrent ? reveal : undefined}>
+    <Link href={tab.path} aria-current={isCurrent ? "page" : undefined}>
       {tab.name}
     </Link>
   );

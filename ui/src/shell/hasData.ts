@@ -4,6 +4,7 @@ import { ACTIONS } from "../api/actions";
 import { get, INFRASTRUCTURE } from "../api/client";
 import type { ActionList, Cost, Forecasts, RecommendationList, WasteList } from "../api/schemas";
 import type { DiscoveredDependencies, Resource } from "../api/types";
+import { needsAttention } from "../components/analysis/describe";
 import { liveState } from "../live/situation";
 
 export type DataTest = (signal: AbortSignal) => Promise<boolean>;
@@ -26,8 +27,9 @@ export const hasDependencies: DataTest = async (signal) => {
 };
 
 export const hasCapacity: DataTest = async (signal) => {
-  const { total, headroom } = await get<Forecasts>("/api/v1/analysis/forecasts?limit=1", signal);
-  if (total > 0 || headroom.length > 0) return true;
+  const { forecasts, headroom } = await get<Forecasts>("/api/v1/analysis/forecasts?limit=50", signal);
+  if (forecasts.some((forecast) => forecast.method !== null || needsAttention(forecast)) || headroom.length > 0)
+    return true;
   return (await get<RecommendationList>("/api/v1/analysis/recommendations?limit=1", signal)).recommendations.length > 0;
 };
 

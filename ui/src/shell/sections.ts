@@ -64,7 +64,7 @@ const SECTIONS: Section[] = [
       { path: "/analysis", name: "Anomalies" },
       { path: "/analysis/changes", name: "Changes" },
       { path: "/analysis/doctor", name: "Doctor" },
-      { path: "/analysis/scorecard", name: "Scorecard" },
+      { path: "/analysis/scorecard", name: "Scorecard", needs: "canReadAll" },
       { path: "/capacity", name: "Capacity", hasData: hasCapacity },
       { path: "/cost", name: "Cost", hasData: hasCost },
     ],

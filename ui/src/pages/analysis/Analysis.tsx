@@ -20,9 +20,9 @@ function Anomalies() {
           <Progress progress={found.progress} />
           <div className="card">
             <Hint>Values that are unusual for their series. They change no health and notify no one.</Hint>
-            {found.progress.series > 0 || found.total > 0 ? (
-              <AnomalyTable found={found} emptyText={emptyText} />
-            ) : (
+            {found.total > 0 && <AnomalyTable found={found} emptyText={emptyText} />}
+            {found.total === 0 && found.progress.series > 0 && <Empty title="Nothing unusual">{emptyText}</Empty>}
+            {found.total === 0 && found.progress.series === 0 && (
               <Empty title="No series to analyse" action={<AddCheckLink />}>
                 Add a check that reports metrics.
               </Empty>

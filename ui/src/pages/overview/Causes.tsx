@@ -53,7 +53,8 @@ function CauseRow({
 }) {
   // The situation no longer names a resolved cause, whose row stays while the pointer is on it.
   const nameOf = useResourceNames(given || !cause.resource_type ? [] : [cause.subject]);
-  const name = given ?? nameOf(cause.subject);
+  // The row links to the resource, so it needs no id after the name.
+  const name = given?.replace(` (${cause.subject})`, "") ?? nameOf(cause.subject);
   const { place, followers, incidents, acknowledged_by: owner } = cause;
   const actions = useIncidentActions();
   const root = cause.resources === 1 ? cause.subject : null;

@@ -3,7 +3,7 @@ import { usePermissions } from "../../api/session";
 import { useQuery } from "../../api/useQuery";
 import { number } from "../../base/format";
 import { FieldRow, SelectField, TextAreaField, TextField } from "../../components/fields";
-import { Age, HealthIcon } from "../../components/health";
+import { HealthIcon } from "../../components/health";
 import { Card, Empty, Heading, Hint, QueryView, Table } from "../../components/layout";
 import { type EditorProps, ObjectForm } from "../../components/objects/ObjectForm";
 import { ObjectList } from "../../components/objects/ObjectList";
@@ -23,12 +23,14 @@ interface Target {
   labels: Record<string, string>;
   health: "up" | "down" | "unknown";
   lastError: string;
-  lastScrape: string;
+  scrapeInterval: string;
 }
 
 const JOBS: Kind = { plural: "scrape-jobs", noun: "scrape job", isClusterWide: true, isSensitive: true };
 const INTERVALS = { "": "Default", "15s": "15 seconds", "30s": "30 seconds", "1m": "1 minute", "5m": "5 minutes" };
 const HEALTH = { up: "HEALTHY", down: "CRITICAL", unknown: "UNKNOWN" } as const;
+/** Only the node that scrapes a target knows its error. */
+const STATES = { up: "Up", down: "Down", unknown: "Not scraped yet" };
 const HELP = "A scrape job collects metrics from Prometheus exporters, for charts and rules.";
 const MAX_TARGETS = 500;
 
@@ -83,7 +85,7 @@ function Targets({ targets }: { targets: Target[] }) {
       {scrapeUrl}
     </span>
   );
-  const state = ({ health, lastError }: Target) => lastError || (health === "up" ? "Up" : "Not scraped yet");
+  const state = ({ health, lastError }: Target) => lastError || STATES[health];
   return (
     <Card title="Targets">
       <Table
@@ -94,11 +96,7 @@ function Targets({ targets }: { targets: Target[] }) {
           { name: "Target", cell: address },
           { name: "Job", cell: ({ scrapePool }) => scrapePool },
           { name: "State", kind: "wide", cell: state },
-          {
-            name: "Since last scrape",
-            kind: "number",
-            cell: ({ health, lastScrape }) => health !== "unknown" && <Age since={lastScrape} />,
-          },
+          { name: "Interval", cell: ({ scrapeInterval }) => scrapeInterval },
         ]}
       />
       {targets.length > MAX_TARGETS && (

@@ -4,7 +4,7 @@ import { buildUrl, resourcePage } from "../../base/url";
 import { HealthIcon } from "../../components/health";
 import { type Box, reachable } from "./graph";
 
-const [WIDTH, GAP, INDENT, HEIGHT, PITCH] = [340, 56, 20, 30, 38];
+const [WIDTH, GAP, INDENT, HEIGHT, PITCH] = [280, 56, 20, 30, 38];
 
 interface Props {
   all: Box[];

@@ -54,10 +54,12 @@ export function AccessPage({ title, children }: { title: string; children: React
     <>
       <Heading title={title} />
       <div className="card">
-        <Empty title="Sign-in is off" action={<Snippet name="Setting" text="auth: {}" hidesName />}>
-          Everyone who reaches this node is an admin. Add this line to each node's file and restart it. Then invite
-          yourself on a node with <code>bellwether user create NAME --role admin</code>.
-        </Empty>
+        <Empty title="Sign-in is off">Everyone who reaches this node is an admin. Two steps turn it on.</Empty>
+        <Snippet name="1. Add this to each node's file, and restart the node" text="auth: {}" />
+        <Snippet
+          name="2. Invite yourself on a node"
+          text="bellwether --server unix:DATA_DIR user create NAME --role admin"
+        />
       </div>
     </>
   );
