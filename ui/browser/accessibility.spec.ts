@@ -129,7 +129,7 @@ test("cause, impact, duration, notifications and logs are at most one click away
   await expect(links).toHaveText([/Logs/, /Traces/]);
   const incident = page.url().split("/").at(-1) ?? "";
   for (const command of [
-    ["resource", "get", "database:orders"],
+    ["describe", "database:orders"],
     ["incident", "get", incident],
   ]) {
     const output = execFileSync(BINARY, ["--server", shop.url, ...command]).toString();

@@ -65,7 +65,7 @@ test("the status is unknown when the node loses quorum or is down", async ({ sta
   await expect(page.getByRole("link", { name: "3 of 3 nodes" })).toBeVisible();
   const colour = () =>
     page
-      .locator(".tiles .HEALTHY")
+      .locator(".named-tiles .HEALTHY")
       .first()
       .evaluate((mark) => getComputedStyle(mark).getPropertyValue("--health"));
   const green = await colour();
@@ -119,7 +119,7 @@ test("a frozen tab catches up when it resumes", async ({ start, page, context })
   await hide(false);
   await expect(page.getByText("This list may be out of date")).toBeHidden();
   await expect(page).toHaveTitle(/^1 problem/);
-  await expect(page.getByRole("row")).toHaveText([/Resource/, /service:shop.*while the tab was hidden/]);
+  await expect(page.getByRole("row")).toHaveText([/Name/, /service:shop.*while the tab was hidden/]);
 });
 
 test("a graphql-ws subscription resumes on another node after its node is killed", async ({ start }) => {

@@ -105,7 +105,7 @@ def mount_disk(company: Company) -> None:
     run("mount", "-o", "loop", "disk.ext4", "/srv")
     company.faults["disk"] = Fault(
         "The disk of the file server fills",
-        Page("platform", "files is", "srv"),
+        Page("platform", r"\] files is", "srv"),
         lambda: run("dd", "if=/dev/zero", "of=/srv/full", "bs=1M", "count=32", check=False),
         Path("/srv/full").unlink,
     )

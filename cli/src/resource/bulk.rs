@@ -55,8 +55,13 @@ pub struct LabelArgs {
     #[arg(long, value_name = "KEY=VALUE", value_parser = args::label, group = "change")]
     set: Vec<(String, String)>,
     /// Label to remove; can be repeated
-    #[arg(long, value_name = "KEY", group = "change")]
+    #[arg(long, value_name = "KEY", value_delimiter = ',', value_parser = label_key, group = "change")]
     unset: Vec<String>,
+}
+
+/// `env=prod` would remove nothing, and report success.
+fn label_key(text: &str) -> Result<String, &'static str> {
+    if text.contains('=') { Err("expected only the key, such as env") } else { Ok(text.to_owned()) }
 }
 
 /// A resource that exists.

@@ -109,7 +109,7 @@ async fn change_exactly_what_was_typed(shell: &Shell<'_>) -> Result<()> {
         "bellwether resource edit till --unset check.http.status.0 --unset check.http.status.1 \
          --unset check.http.headers",
     )?;
-    shell.expect(TILL, "/check/http/status", json!([200])).await?;
+    shell.expect(TILL, "/check/http/status", json!(["200"])).await?;
     for text in ["42", "[beta]", r#""Till" #2"#] {
         shell.run(&format!(
             "bellwether resource edit till --set 'description={text}' --set 'labels.note={text}'"
@@ -144,7 +144,8 @@ async fn manage_checks(shell: &Shell<'_>) -> Result<()> {
         "bellwether resource clone 'Web shop' 'Staging shop' --set labels.env=test",
     )?;
     shell.expect(COPY, "/check/http/body_contains", "Add to cart").await?;
-    shell.run("bellwether resource label -l env=test --set env=staging")?;
+    shell.run("bellwether resource label -l env=test --set env=staging --set a=1 --set b=2")?;
+    shell.run("bellwether resource label -l env=staging --unset a,b")?;
     shell.expect(COPY, "/labels", json!({"team": "shop", "env": "staging"})).await?;
 
     shell.step("Pause", "bellwether resource pause 'Staging shop'")?;

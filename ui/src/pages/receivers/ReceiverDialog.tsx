@@ -57,13 +57,15 @@ export function ReceiverDialog({ object, close }: EditorProps<ReceiverSettings>)
   const previous = replaced?.kind === chosen ? replaced?.settings : undefined;
   const saved = object ? integrationsOf(object) : [];
 
-  const submit = async (field: ReadField) => {
+  const submit = async (field: ReadField, verbatim: ReadField) => {
     if (chosen && !kind) throw new Error("The form is not loaded yet. Retry in a moment.");
     const name = object?.name ?? (field("receiver").replace(/\s+/g, "-") || `${chosen}`);
     const matchers = requireMatchers(labels).map(formatMatcher);
+    // A password may start or end with a space.
+    const entered = (key: string) => (key.endsWith("password") ? verbatim(key) : field(key));
     const body = {
       ...(object && settingsOf(object)),
-      ...(kind && withIntegration(object, kind.name, integration(kind, field, previous), replaced)),
+      ...(kind && withIntegration(object, kind.name, integration(kind, entered, previous), replaced)),
       // An empty list would send it all alerts, even once a route or schedule names it.
       ...(labels !== savedLabels && { matchers: matchers.length > 0 ? matchers : undefined }),
       scope: requestedScope(field("scope"), object?.scope),

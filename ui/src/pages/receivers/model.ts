@@ -82,7 +82,7 @@ export function integration(
   saved: Integration["settings"] = {},
 ): object {
   const settings = structuredClone(saved);
-  for (const { key, input } of kind.fields.filter((field) => value(field.key) !== savedText(saved, field))) {
+  for (const { key, input } of kind.fields.filter((field) => value(field.key) !== savedText(saved, field).trim())) {
     const path = key.split(".");
     let parent = settings;
     for (const part of path.slice(0, -1)) {
