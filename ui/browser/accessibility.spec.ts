@@ -91,7 +91,7 @@ test("search, acknowledge, silence, undo and maintenance work by keyboard", asyn
   await keys.press("Space");
   await keys.press("ArrowDown");
   await expect(page.getByRole("link", { name: "pod:shop" })).toBeFocused();
-  await page.getByRole("button", { name: "Maintenance" }).press("Enter");
+  await page.getByRole("button", { name: "Maintenance", exact: true }).press("Enter");
   await expect(page.getByLabel("Duration")).toBeFocused();
   await keys.press("Enter");
   await expect(page.getByText("Maintenance started for pod:cart until")).toBeVisible();
