@@ -201,6 +201,17 @@ impl Fixture {
         Ok(())
     }
 
+    /// Returns a stored health alert as it is after its next evaluation, which puts the resource's name in the summary.
+    fn with_display_name(&self, alert: &Value) -> Result<Value> {
+        let mut renamed = alert.clone();
+        let Some(id) = alert["labels"]["resource_id"].as_str() else { return Ok(renamed) };
+        let resource = find(&self.expected["resources"], &alert["labels"], &["resource_id"])?;
+        let name = resource["name"].as_str().context("no name")?;
+        let summary = alert["annotations"]["summary"].as_str().context("no summary")?;
+        renamed["annotations"]["summary"] = summary.replacen(id, name, 1).into();
+        Ok(renamed)
+    }
+
     async fn check_alerting(&self) -> Result<()> {
         let silences = self.get("/api/v2/silences").await?;
         same(&self.expected["silences"], &silences, &[]).context("silences")?;
@@ -209,7 +220,9 @@ impl Fixture {
         for old in old.filter(|old| !is_probed(&old["labels"]["resource_id"])) {
             // The ignored fields are computed for each response or evaluation.
             let now = find(&alerts, old, &["fingerprint"])?;
-            same(old, now, &["endsAt", "updatedAt", "generatorURL"])
+            let ignored = ["endsAt", "updatedAt", "generatorURL"];
+            same(old, now, &ignored)
+                .or_else(|_| same(&self.with_display_name(old)?, now, &ignored))
                 .with_context(|| format!("alert {old}"))?;
         }
         for old in items(&self.expected["incidents"])? {
