@@ -96,7 +96,7 @@ mod tests {
         assert_eq!(read(&["3:12", "4:7"]).unwrap().len(), 2);
         assert!(read(&["oldest", "3:12"]).unwrap_err().contains("cannot be combined"));
         assert!(read(&["3:12", "3:13"]).unwrap_err().contains("shard 3 twice"));
-        assert!(read(&["latest"]).unwrap_err().contains("sinks reset"));
+        assert!(read(&["latest"]).unwrap_err().contains("sink reset"));
     }
 
     #[test]
