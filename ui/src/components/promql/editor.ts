@@ -66,6 +66,11 @@ const overtypeWithoutStyle = EditorView.domEventHandlers({
   },
 });
 
+/** CodeMirror closes open suggestions on blur, but would still open those that were loading then. */
+const closeLateSuggestions = EditorView.updateListener.of(({ view }) => {
+  if (!view.root.activeElement) closeCompletion(view);
+});
+
 export function createEditor(host: HTMLElement, { label, required, value, change, run }: EditorOptions): Editor {
   const root = host.shadowRoot ?? host.attachShadow({ mode: "open" });
   const language = promqlLanguage();
@@ -88,6 +93,7 @@ export function createEditor(host: HTMLElement, { label, required, value, change
       placeholder("Type a metric or function name"),
       hideTypingFromPage,
       overtypeWithoutStyle,
+      closeLateSuggestions,
       // Tab and Escape are handled only while suggestions are open. Otherwise they leave the field or the dialog.
       keymap.of([
         { key: "Enter", run: submit, shift: insertNewlineAndIndent },
