@@ -178,7 +178,7 @@ test.describe(() => {
   });
 });
 
-test("override who is on call", async ({ operator, page, cluster: { node }, mock }) => {
+test("override who is on call", async ({ operator, page, cluster: { node, nodes }, mock }) => {
   await addReceiver(node, "shop-ann", mock.url);
   await addReceiver(node, "shop-bob", mock.url, { scope: SCOPE, matchers: ["owner=bob"] });
   await node.request("PUT", "/api/v1/schedules/shop-duty", {
@@ -194,9 +194,12 @@ test("override who is on call", async ({ operator, page, cluster: { node }, mock
   expect(await pageProblems(page)).toEqual([]);
   await operator.click("Save");
   await expect(page.getByRole("main")).toContainText(/On call now\s*shop-bob/);
-  await expect
-    .poll(() => node.request("GET", "/api/v1/on-call"))
-    .toContainEqual(expect.objectContaining({ schedule: "shop-duty", receiver: "shop-bob" }));
+  // Each node loads the override by itself, and any of them may be the one that notifies.
+  for (const member of nodes) {
+    await expect
+      .poll(() => member.request("GET", "/api/v1/on-call"))
+      .toContainEqual(expect.objectContaining({ schedule: "shop-duty", receiver: "shop-bob" }));
+  }
 
   await addService(node, "service:returns", { name: "Returns desk" });
   await node.report("service:returns", "critical", "down");

@@ -71,6 +71,7 @@ interface Mock {
 interface Cluster {
   /** For preparing and verifying a task as an admin. */
   node: Node;
+  nodes: Node[];
   /** The address of another node, which the browser uses. */
   url: string;
   operatorToken: string;
@@ -93,15 +94,17 @@ export const test = base.extend<{ operator: Person; admin: Person; mock: Mock },
     // biome-ignore lint/correctness/noEmptyPattern: Playwright reads a fixture's dependencies from this pattern
     async ({}, provide) => {
       await withNodes(async (start) => {
-        const [node, other = node] = await start(NODES, {
+        const nodes = await start(NODES, {
           auth: {},
           targets: { allow: ["127.0.0.1/32"] },
           defaults: { interval: "2s", timeout: "2s" },
         });
-        node.token ??= node.newToken("--role", "admin", "root");
+        const [node, other = node] = nodes;
+        const adminToken = node.token ?? node.newToken("--role", "admin", "root");
+        for (const member of nodes) member.token = adminToken;
         const operator = { name: "sam", role: "operator", selector: "team=shop" };
         const { token } = await node.request("POST", "/api/v1/tokens", operator);
-        await provide({ node, url: other.url, operatorToken: token });
+        await provide({ node, nodes, url: other.url, operatorToken: token });
       });
     },
     { scope: "worker", timeout: 180_000 },
