@@ -202,6 +202,10 @@ impl LeaderState {
                 Some(sent) = sends.join_next() => receipts.extend(unwind_on_panic(sent)),
                 Ok(()) = applied.changed() => if version == Some(current_version()) { continue },
             }
+            // A change during the wait may already be acknowledged, so its former receivers must get no new alert.
+            if newer.has_changed().ok()? {
+                break;
+            }
             receipts.extend(std::iter::from_fn(|| finished(sends)));
             let is_new = version.replace(current_version()) != version;
             if selectors.may_have_changed(shards) {
