@@ -12,7 +12,7 @@ demo: ## Start a small company with three nodes, and a menu of things to break; 
 drill: ## Inject each fault of the demo, and check that it pages once; ARGS='switch site+redis' selects faults
 	@scripts/estate drill $(ARGS)
 
-cluster: ## Start a three-node cluster on this machine
+cluster: ## Start a three-node cluster on this machine; HISTORY=thanos stores its history in a local Thanos
 	@scripts/cluster
 
 pulsar-demo: ## Demo: consume events from Pulsar while a target and its shard leader fail

@@ -63,7 +63,7 @@ declarations: {}
 allowRemovals: false
 
 # Other configuration sections, such as `sinks`, `secrets`, `backup` or `auth`. These override the chart's values. Pods
-# restart only if a section changes that a reload cannot apply.
+# restart only if a section changes that a reload cannot apply. examples/thanos.yaml stores the history in Thanos.
 config: {}
 
 # Files beside the configuration, by name, such as those of `alerts.rule_files`. Changes restart no pod. They are stored

@@ -41,7 +41,7 @@
   "dashboards" "quotas" "history" "secrets" "encryption" "backup" "reload" }}
 {{- /* These keys only hold YAML anchors. */}}
 {{- range keys $local }}{{ if hasPrefix "x-" . }}{{ $local = omit $local . }}{{ end }}{{ end }}
-{{- with omit (.history | default dict) "scrape_configs" "remote_write" "otlp" "prometheus_config_file" }}
+{{- with omit (.history | default dict) "scrape_configs" "remote_write" "external" "otlp" "prometheus_config_file" }}
 {{- $local = set $local "history" . }}
 {{- end }}
 {{- toYaml $local }}
