@@ -32,6 +32,8 @@ struct Situation {
     problems: usize,
     unowned: usize,
     alerts_known: bool,
+    #[serde(default)]
+    history_problems: Vec<String>,
     causes: Vec<Cause>,
     coverage: Option<f64>,
     nodes: Vec<Node>,
@@ -97,6 +99,9 @@ impl Situation {
         }
         if !self.alerts_known {
             all.push("alerts are unavailable, so problems may be missing".to_owned());
+        }
+        for problem in &self.history_problems {
+            all.push(format!("external metric store: {}", printable(problem)));
         }
         all
     }

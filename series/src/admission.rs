@@ -204,6 +204,14 @@ impl AdmissionController {
         }
     }
 
+    /// Accepts any valid entry, for a store that enforces its own limits on series.
+    pub fn admit_without_limits(&self, entry: &Entry<'_>, now: i64, admission: &mut Admission) {
+        match validate_entry(entry, &self.window(now)).and(validate_labels(entry.labels)) {
+            Ok(()) => admission.accept(entry),
+            Err(reason) => admission.reject(1, reason, || entry.labels.to_string()),
+        }
+    }
+
     /// Checks that a new series is within the limits.
     fn new_series(
         &self,

@@ -2,7 +2,12 @@
 //!
 //! Invariant: a node admits no series beyond a quota. Other nodes can admit the same headroom until it is replicated.
 
-use std::collections::HashMap;
+mod exchange;
+
+use std::{
+    collections::HashMap,
+    sync::atomic::{AtomicBool, Ordering::Relaxed},
+};
 
 use parking_lot::Mutex;
 use xxhash_rust::xxh3::xxh3_64;
@@ -11,6 +16,7 @@ use crate::{
     Admission, Batch, Datum, Labels, LabelsRef, Quotas, Scope, Store, admission::ACTIVE_WINDOW_MS,
     index::Index,
 };
+pub use exchange::Reservations;
 
 /// Interval in milliseconds at which a team that adds series is counted again.
 const RECOUNT_INTERVAL_MS: u64 = 2_000;
@@ -47,7 +53,10 @@ impl Author {
 
 /// The number of series that each team uses.
 #[derive(Debug, Default)]
-pub struct QuotaLedger(Mutex<HashMap<String, Account>>);
+pub struct QuotaLedger {
+    accounts: Mutex<HashMap<String, Account>>,
+    is_external: AtomicBool,
+}
 
 #[derive(Debug, Default)]
 struct Account {
@@ -58,6 +67,11 @@ struct Account {
 }
 
 impl QuotaLedger {
+    /// With an external store, series never reach the index, so they stay reserved for as long as they are active.
+    pub fn set_external(&self, is_external: bool) {
+        self.is_external.store(is_external, Relaxed);
+    }
+
     /// Adds the scope's fixed labels to a batch, and rejects what is outside the scope or beyond its quota. Returns the
     /// positions of the rejected samples among the floats and histograms, in ascending order. `is_foreign` gets the
     /// id of a resource, and returns true if that is outside the scope.
@@ -123,7 +137,9 @@ impl QuotaLedger {
         if index.find(labels.view()).is_some_and(|id| index.get(id).last >= since) {
             return Ok(());
         }
-        let (hash, mut accounts) = (hash(labels), self.0.lock());
+        let (hash, mut accounts) = (hash(labels), self.accounts.lock());
+        let lifetime =
+            if self.is_external.load(Relaxed) { ACTIVE_WINDOW_MS } else { RESERVATION_MS };
         for (scope, limit) in limits {
             let name = scope.to_string();
             if !accounts.contains_key(&name) {
@@ -131,7 +147,7 @@ impl QuotaLedger {
             }
             let account = accounts.entry(name).or_default();
             if now.abs_diff(account.counted_at) > RECOUNT_INTERVAL_MS {
-                account.recount(index, scope, now);
+                account.recount(index, scope, now, lifetime);
             }
             let is_full = account.active + account.reserved.len() >= *limit;
             if is_full && !account.reserved.contains_key(&hash) {
@@ -141,14 +157,19 @@ impl QuotaLedger {
             }
         }
         for (scope, _) in limits {
-            accounts.entry(scope.to_string()).or_default().reserved.insert(hash, now);
+            let account = accounts.entry(scope.to_string()).or_default();
+            let at = account.reserved.entry(hash).or_insert(now);
+            // Other nodes copy each renewal, so not every sample causes one.
+            if now - *at > lifetime / 10 {
+                *at = now;
+            }
         }
         Ok(())
     }
 }
 
 impl Account {
-    fn recount(&mut self, index: &Index, scope: &Scope, now: i64) {
+    fn recount(&mut self, index: &Index, scope: &Scope, now: i64, lifetime: i64) {
         let since = now - ACTIVE_WINDOW_MS;
         let mut pending = std::mem::take(&mut self.reserved);
         (self.counted_at, self.active) = (now, 0);
@@ -163,7 +184,7 @@ impl Account {
                 self.reserved.insert(hash, at);
             }
         }
-        self.reserved.extend(pending.into_iter().filter(|(_, at)| now - at < RESERVATION_MS));
+        self.reserved.extend(pending.into_iter().filter(|(_, at)| now - at < lifetime));
     }
 }
 
@@ -209,7 +230,9 @@ mod tests {
                 now,
                 &mut admission,
             );
-            self.store.append(&batch);
+            if !self.ledger.is_external.load(Relaxed) {
+                self.store.append(&batch);
+            }
             (rejected, admission.rejection_message().unwrap_or_default())
         }
     }
@@ -249,6 +272,22 @@ mod tests {
             assert!(node.write("team=bank", batch(&["c"], time), NOW + 60_000).0.is_empty());
             let later = NOW + 2 * ACTIVE_WINDOW_MS;
             assert!(node.write("team=shop", batch(&["c"], later), later).0.is_empty());
+        }
+    }
+
+    #[test]
+    fn series_in_an_external_store_count_on_all_nodes_while_they_are_active() {
+        let first = Node::new();
+        let second = Node::new();
+        first.ledger.set_external(true);
+        second.ledger.set_external(true);
+        first.write("team=shop", batch(&["a", "b"], NOW), NOW);
+        second.ledger.import(first.ledger.export(0, NOW), NOW);
+        for node in [first, second] {
+            let soon = NOW + ACTIVE_WINDOW_MS / 2;
+            assert_eq!(node.write("team=shop", batch(&["c", "b"], soon), soon).0, [0]);
+            let later = NOW + ACTIVE_WINDOW_MS;
+            assert_eq!(node.write("team=shop", batch(&["c", "a"], later), later).0, [1]);
         }
     }
 

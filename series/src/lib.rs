@@ -29,7 +29,7 @@ pub use admission::{Admission, AdmissionController, BATCH_SPLIT_BYTES, Limits};
 pub use batch::{Batch, Datum, Entry, Exemplar, Metadata};
 pub use block::Block;
 pub use codec::Corrupt;
-pub use confine::{Author, QuotaLedger};
+pub use confine::{Author, QuotaLedger, Reservations};
 pub use histogram::{Buckets, CUSTOM_SCHEMA, Histogram, ResetHint};
 pub use keyframe::Keyframe;
 pub use labels::{Labels, LabelsRef, NAME, Packer};
@@ -38,6 +38,6 @@ pub use quota::Quotas;
 pub use sample::{DAY, STALE, Samples, is_stale};
 pub use scope::{RESOURCE_LABELS, Scope, label_name};
 pub use store::{
-    Cardinality, Deletion, Policy, Rollup, Selection, SelectionTooLarge, Store, Usage, Version,
-    decode_on_this_thread,
+    Cardinality, Deletion, Policy, Rollup, Selection, SelectionTooLarge, SeriesIds, SeriesSample,
+    Store, Usage, Version, decode_on_this_thread,
 };

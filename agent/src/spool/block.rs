@@ -1,11 +1,5 @@
-//! The format of a segment: a sequence of independent blocks.
-//!
-//! | bytes | content |
-//! |---|---|
-//! | 4 | [`MAGIC`] |
-//! | 4 | CRC-32C of the rest, big-endian |
-//! | 4 | length of the rest, big-endian |
-//! | any | a zstd frame with one JSON record per line |
+//! The format of a segment: a sequence of independent [blocks](kit::spool), each a zstd frame with one JSON record per
+//! line.
 //!
 //! Invariant: damage loses only the blocks that it touches. The reader searches for the next valid block.
 
@@ -15,8 +9,6 @@ use link::protocol::{MAX_MESSAGE_BYTES, Record};
 
 use super::BATCH_BYTES;
 
-const MAGIC: &[u8; 4] = b"BWS1";
-const HEADER_BYTES: usize = 12;
 /// Ensures that every batch fits in a message.
 pub(super) const MAX_RECORD_BYTES: usize = MAX_MESSAGE_BYTES / 2;
 const LEVEL: i32 = 3;
@@ -39,8 +31,7 @@ pub(super) fn encode(records: &[Record]) -> (Vec<Vec<u8>>, u64) {
 
 pub(super) fn seal(text: &[u8]) -> Vec<u8> {
     let frame = zstd::bulk::compress(text, LEVEL).expect("the buffer has the worst-case size");
-    let checked = [&(frame.len() as u32).to_be_bytes()[..], &frame].concat();
-    [&MAGIC[..], &crc32c::crc32c(&checked).to_be_bytes(), &checked].concat()
+    kit::spool::seal(&frame)
 }
 
 /// Iterates over the records of each valid block.
@@ -80,12 +71,7 @@ impl Iterator for Blocks<'_> {
 
 /// Returns the text of the block at the start of `bytes`, and the bytes after it.
 fn unseal(bytes: &[u8]) -> Option<(Vec<u8>, &[u8])> {
-    let (checksum, checked) = bytes.strip_prefix(MAGIC)?.split_first_chunk()?;
-    let (length, rest) = checked.split_first_chunk()?;
-    let (frame, rest) = rest.split_at_checked(u32::from_be_bytes(*length) as usize)?;
-    if crc32c::crc32c(&bytes[8..HEADER_BYTES + frame.len()]) != u32::from_be_bytes(*checksum) {
-        return None;
-    }
+    let (frame, rest) = kit::spool::unseal(bytes)?;
     let size = usize::try_from(zstd::zstd_safe::get_frame_content_size(frame).ok()??).ok();
     let size = size.filter(|size| *size <= BATCH_BYTES + MAX_RECORD_BYTES)?;
     Some((zstd::bulk::decompress(frame, size).ok()?, rest))

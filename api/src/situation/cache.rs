@@ -167,6 +167,7 @@ async fn compute_snapshot(api: &ApiState, entry: &ScopeCache) -> Option<Situatio
             unowned: found.unowned,
             worst: found.worst.into(),
             alerts_known: dispatcher.is_some() || api.hooks().pager.is_none(),
+            history_problems: history_problems(&api),
             causes: found.first,
             cells,
             changes,
@@ -185,6 +186,16 @@ async fn compute_snapshot(api: &ApiState, entry: &ScopeCache) -> Option<Situatio
         }
     });
     task.await.ok()
+}
+
+fn history_problems(api: &ApiState) -> Vec<String> {
+    let status = api.hooks().history.as_ref().and_then(history::History::external_status);
+    let problems = status.map(|status| status.problems).unwrap_or_default();
+    if problems.is_empty() || api.caller().scope().is_all() {
+        return problems;
+    }
+    // The store's errors can quote the series of other teams.
+    vec!["some samples may be missing or late".to_owned()]
 }
 
 async fn load_dispatcher(api: ApiState) -> Option<Arc<Dispatcher>> {

@@ -41,6 +41,9 @@ pub struct Facts {
     pub worst: Health,
     /// False if alerts are unavailable. Problems and their owners may then be missing.
     pub alerts_known: bool,
+    /// Problems of the external metric store. Charts and alerts from its metrics may then be incomplete or late.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub history_problems: Vec<String>,
     /// The 12 most important causes.
     pub causes: Vec<Cause>,
     /// Resources by region and type. If there are more than 400 cells, those with problems are preferred.

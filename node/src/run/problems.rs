@@ -109,6 +109,14 @@ fn describe(problem: Problem, node: &str, region: Option<&str>) -> NodeProblem {
             let summary = format!("remote write to {receiver} fails: {reason:.500}");
             labeled("BellwetherRemoteWriteFailing", ("remote_name", &receiver), summary)
         }
+        // Without labels, so that all symptoms on all nodes are one alert.
+        Problem::ExternalStore { reason } => NodeProblem {
+            alert: "BellwetherExternalHistoryFailing".to_owned(),
+            summary: "the external metric store is failing, so alerts from its metrics may be late"
+                .to_owned(),
+            subjects: vec![format!("{reason:.300}")],
+            ..NodeProblem::default()
+        },
         Problem::Unreachable { target } => {
             probing::unreachable_target(node, region.unwrap_or_default(), target)
         }

@@ -14,6 +14,7 @@ pub mod local;
 pub mod series;
 pub mod sink;
 pub mod source;
+pub mod spool;
 pub mod testing;
 
 mod failpoint;

@@ -6,6 +6,7 @@ mod alerting;
 mod check;
 mod coverage;
 mod drift;
+mod external;
 mod metrics;
 mod routes;
 mod scrapes;
@@ -79,6 +80,7 @@ impl Doctor {
         if doctor.scope.is_all() {
             checks.push(coverage::backup(doctor.last_backup, shards.now()));
             checks.extend(drift::examine(&doctor.drift));
+            checks.extend(doctor.history.as_ref().and_then(external::examine));
         }
         checks.sort_by(|one, other| other.penalty.total_cmp(&one.penalty));
         let examined = checks.iter().filter(|one| one.status != check::NOT_EXAMINED);
@@ -102,8 +104,10 @@ async fn query(doctor: Arc<Doctor>, resources: Resources, examine: Examine) -> O
     };
     let time_limit = doctor.time_limit;
     let run = move |context: QueryContext<'_>| {
+        let context = context.for_display().with_store_timeout(time_limit / 2);
         let outcome = examine(&doctor, &context, &resources);
-        Outcome { gap: outcome.gap.or(context.warnings.into_iter().next()), ..outcome }
+        let mut warnings = context.store_warnings().into_iter().chain(context.warnings);
+        Outcome { gap: outcome.gap.or(warnings.next()), ..outcome }
     };
     let outcome = history.query(time_limit, run).await;
     outcome.unwrap_or_else(|history::Unavailable(reason)| Outcome::skipped(&reason))

@@ -276,6 +276,9 @@ impl Configuration {
             history.restrict_job(&job.name, client);
         }
         let applied = active.layers.applied_settings(Some(own)).unwrap_or_default();
+        if !applied["history"]["external"].is_null() {
+            history.restrict_external(client);
+        }
         history.restrict_remote_write(
             applied["history"]["remote_write"].as_array().map_or(0, Vec::len),
             client,

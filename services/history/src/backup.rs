@@ -26,6 +26,9 @@ pub struct BlockListing {
     pub index: u64,
     /// False if the node knows of samples that are missing or damaged.
     pub complete: bool,
+    /// True if further samples are in an external store.
+    #[serde(default)]
+    pub external: bool,
     /// The blocks, oldest first.
     pub blocks: Vec<ListedBlock>,
 }
@@ -97,7 +100,7 @@ fn list(shared: &Shared, store: &Store) -> io::Result<BlockListing> {
         shared.pins.0.lock().insert(id.clone(), (now, block));
         blocks.push(ListedBlock { id, size });
     }
-    Ok(BlockListing { index, complete, blocks })
+    Ok(BlockListing { index, complete, external: shared.external().is_some(), blocks })
 }
 
 /// The history of a data directory that is being restored.

@@ -41,6 +41,9 @@ pub(crate) async fn describe_error(mut response: Response) -> String {
     let text = response.chunk().await.ok().flatten().unwrap_or_default();
     let text = String::from_utf8_lossy(&text[..text.len().min(MAX_ERROR_BYTES)]);
     let text = Redactor::of(&response).redact(&without_query(&text, response.url()));
+    // Thanos lists the addresses of its receivers before the cause of a conflict.
+    let cause = text.find(" add ").filter(|_| response.status() == reqwest::StatusCode::CONFLICT);
+    let text = &text[cause.unwrap_or(0)..];
     format!("HTTP {}: {:.200}", response.status(), text.trim().replace(char::is_control, " "))
 }
 

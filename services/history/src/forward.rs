@@ -4,30 +4,32 @@
 //! Invariant: each sample is sent at least once, in arrival order within its series. After a failover, one message may
 //! be sent again.
 
+mod bisection;
 mod deliver;
+mod messages;
 mod request;
 
 use std::{collections::VecDeque, convert::Infallible, io, sync::Arc, time::Duration};
 
 use raft::{JournalEntry, JournalPage, Leadership};
-use series::Labels;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 use tracing::warn;
-use wire::remote_write::Message;
 
 use crate::{
-    Shared, Unavailable, backlog, keyframes,
+    Shared, Unavailable, backlog,
+    external::Watermark,
+    keyframes,
     peers::{JournalRange, PeerRequest},
     resources,
     settings::RemoteWriteTarget,
 };
-use deliver::RemoteWriter;
-pub(crate) use request::WriteRequest;
+pub(crate) use bisection::{Bisection, Splits};
+pub(crate) use deliver::RemoteWriter;
+pub(crate) use messages::Messages;
+pub(crate) use request::{SendOutcome, WriteRequest};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
-/// A message is sent once it reaches this many samples or bytes.
-const MESSAGE_LIMITS: (usize, usize) = (5_000, 4 << 20);
 /// Time to wait for an unreachable node that may have entries missing from this one.
 const PEER_WAIT_TIMEOUT: Duration = Duration::from_secs(600);
 
@@ -40,6 +42,9 @@ pub(crate) async fn lead(
 }
 
 async fn run(shared: &Arc<Shared>, receiver: &Arc<RemoteWriteTarget>) {
+    if receiver.is_external {
+        shared.wait_for_switch().await;
+    }
     let mut sender = RemoteWriter::new(shared, receiver);
     let mut last_logged = String::new();
     loop {
@@ -55,14 +60,21 @@ async fn run(shared: &Arc<Shared>, receiver: &Arc<RemoteWriteTarget>) {
 }
 
 /// Entries read from one group's journal that have not been sent yet.
+#[derive(Default)]
 struct GroupBuffer {
     entries: VecDeque<(u64, JournalEntry)>,
     read: u64,
+    /// The time up to which the journal has been read.
+    read_until: i64,
 }
 
 impl GroupBuffer {
     fn sent(&self) -> u64 {
         self.entries.front().map_or(self.read, |(index, _)| index - 1)
+    }
+
+    fn sent_until(&self) -> i64 {
+        self.entries.front().map_or(self.read_until, |(_, entry)| entry.at.0.min(self.read_until))
     }
 }
 
@@ -76,9 +88,14 @@ async fn send_queue(
     shared.shards.meta_barrier().await.map_err(|error| failed(&error))?;
     let sent = shared.shards.forwarded(&receiver.name).map_err(|error| failed(&error))?;
     let mut buffers: Vec<GroupBuffer> =
-        sent.into_iter().map(|read| GroupBuffer { entries: VecDeque::new(), read }).collect();
+        sent.into_iter().map(|read| GroupBuffer { read, ..GroupBuffer::default() }).collect();
+    let mut watermark = receiver.is_external.then(|| Watermark::of_journal(shared, receiver));
     loop {
         refill(shared, &mut buffers).await?;
+        if let Some(watermark) = &mut watermark {
+            let time = buffers.iter().map(GroupBuffer::sent_until).min();
+            watermark.advance(sender, time.unwrap_or(0)).await;
+        }
         if buffers.iter().all(|buffer| buffer.entries.is_empty()) {
             sender.report_idle();
             sleep(POLL_INTERVAL).await;
@@ -93,12 +110,7 @@ async fn send_queue(
             .iter()
             .zip(shared.shards.applied_indexes())
             .all(|(buffer, applied)| buffer.entries.is_empty() && buffer.read + 8 > applied);
-        for message in &messages.current {
-            sender.deliver(message).await;
-        }
-        for message in &messages.backlog {
-            sender.deliver_backlog(message).await;
-        }
+        sender.deliver(&messages).await;
         let upto = buffers.iter().map(GroupBuffer::sent).collect();
         shared
             .shards
@@ -113,6 +125,7 @@ async fn send_queue(
 }
 
 async fn refill(shared: &Arc<Shared>, buffers: &mut [GroupBuffer]) -> Result<(), Unavailable> {
+    let now = shared.now();
     for ((group, buffer), applied) in
         buffers.iter_mut().enumerate().zip(shared.shards.applied_indexes())
     {
@@ -123,7 +136,11 @@ async fn refill(shared: &Arc<Shared>, buffers: &mut [GroupBuffer]) -> Result<(),
                     fetch_from_peer(shared, group, (buffer.read, upto)).await
                 }
             };
-            *buffer = GroupBuffer { entries: page.entries.into(), read: page.upto };
+            let read_until = page.entries.last().map_or(buffer.read_until, |(_, last)| last.at.0);
+            *buffer = GroupBuffer { entries: page.entries.into(), read: page.upto, read_until };
+        }
+        if buffer.read >= applied {
+            buffer.read_until = now;
         }
     }
     Ok(())
@@ -160,21 +177,6 @@ async fn fetch_from_peer(
     JournalPage { upto, ..JournalPage::default() }
 }
 
-/// The next messages. Many receivers reject the backlog of agents as out of order, so it is sent separately.
-#[derive(Default)]
-struct Messages {
-    current: Vec<Message>,
-    backlog: Vec<Message>,
-}
-
-impl Messages {
-    fn is_full(&self) -> bool {
-        [&self.current, &self.backlog].into_iter().any(|messages| {
-            messages.len() > 1 || messages.iter().any(|one| one.entries() >= MESSAGE_LIMITS.0)
-        })
-    }
-}
-
 /// Merges the entries of all groups in time order, because receivers reject samples much older than their newest.
 fn pack(
     shared: &Shared,
@@ -190,9 +192,10 @@ fn pack(
         .min_by_key(|(_, buffer)| buffer.entries[0].1.at)
     {
         let Some((index, entry)) = buffer.entries.pop_front() else { break };
-        let mut take = |batch| add(receiver, (&entry, &batch), shared.now(), &mut messages);
+        let late = shared.settings.late;
+        let mut take = |batch| add(receiver, (&entry, &batch), shared.now(), late, &mut messages);
         if entry.has_resources() {
-            take(resources::samples(&entry, shared.settings.late));
+            take(resources::samples(&entry, late));
         }
         for part in
             entry.batches.iter().flat_map(|packed| keyframes::parts(index, packed)).flatten()
@@ -211,8 +214,6 @@ fn pack(
             break;
         }
     }
-    messages.current.retain(|message| message.entries() > 0);
-    messages.backlog.retain(|message| message.entries() > 0);
     Ok(messages)
 }
 
@@ -220,34 +221,24 @@ fn add(
     receiver: &RemoteWriteTarget,
     (journaled, batch): (&JournalEntry, &series::Batch),
     now: i64,
+    late: model::Millis,
     all: &mut Messages,
 ) {
     let oldest = receiver.max_age.map_or(i64::MIN, |age| now - age.0.cast_signed());
-    let has_external = receiver.external_labels.iter().next().is_some();
     for entry in batch.entries().filter(|entry| entry.time >= oldest) {
-        let extended = has_external
-            .then(|| Labels::of(receiver.external_labels.iter().chain(entry.labels.iter())));
-        let labels = extended.as_ref().map_or(entry.labels, Labels::view);
-        let is_backlog = backlog::contains(journaled, &entry);
-        let messages = if is_backlog { &mut all.backlog } else { &mut all.current };
-        if messages.last().is_none_or(|message| message.size() >= MESSAGE_LIMITS.1) {
-            messages.push(Message::default());
-        }
-        let last = messages.len() - 1;
-        if receiver.relabel.is_empty() {
-            messages[last].push(labels, entry.time, &entry.datum);
-        } else if let Some(labels) = receiver.relabel.labels(labels) {
-            messages[last].push(labels.view(), entry.time, &entry.datum);
-        }
+        all.push(receiver, &entry, backlog::contains(journaled, &entry, late), now);
     }
 }
 
 #[cfg(test)]
 mod tests {
     use serde_json::json;
+    use series::Labels;
 
     use super::*;
     use crate::settings::testing;
+
+    const LATE: model::Millis = model::Millis(80_000);
 
     #[test]
     fn external_labels_yield_to_those_of_a_series_and_old_samples_are_left_out() {
@@ -260,19 +251,19 @@ mod tests {
         for (job, time) in [("own", 39_999), ("own", 40_000), ("", 50_000)] {
             batch.push_float(&Labels::of([(series::NAME, "up"), ("job", job)]), time, 1.0);
         }
-        add(&receiver, (&JournalEntry::default(), &batch), 100_000, &mut messages);
+        add(&receiver, (&JournalEntry::default(), &batch), 100_000, LATE, &mut messages);
         assert_eq!(messages.current[0].entries(), 1);
     }
 
     #[test]
-    fn only_the_old_samples_of_agents_are_sent_separately() {
+    fn only_the_old_samples_of_agents_and_imports_are_sent_separately() {
         let receiver = testing::receiver(&json!({"url": "http://a/"}));
         let (mut batch, mut messages) = (series::Batch::default(), Messages::default());
-        for (agent, time) in [("edge", 10_000), ("edge", 99_000), ("", 10_000)] {
+        for (agent, time) in [("edge", 10_000), ("edge", 99_000), ("", 10_000), ("", 0)] {
             batch.push_float(&Labels::of([(series::NAME, "up"), ("agent", agent)]), time, 1.0);
         }
         let entry = JournalEntry { at: model::WallTime(100_000), ..JournalEntry::default() };
-        add(&receiver, (&entry, &batch), 100_000, &mut messages);
-        assert_eq!((messages.current[0].entries(), messages.backlog[0].entries()), (2, 1));
+        add(&receiver, (&entry, &batch), 100_000, LATE, &mut messages);
+        assert_eq!((messages.current[0].entries(), messages.backlog[0].entries()), (2, 2));
     }
 }

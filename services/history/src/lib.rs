@@ -4,7 +4,7 @@
 //! The state machine writes them to a journal, and each node ingests its journal into its own [`series::Store`].
 //!
 //! Invariants:
-//! - a sample is acknowledged once a majority has it in its log;
+//! - a sample is acknowledged once a majority has it in its log, unless it is for an external store;
 //! - the journal retains a sample until the store has flushed it and every receiver has accepted it;
 //! - all work runs on dedicated threads, at a lower priority than those that evaluate health.
 
@@ -16,8 +16,10 @@ mod clock;
 mod deletion;
 mod endpoint;
 mod eviction;
+mod external;
 mod failover;
 mod forward;
+mod import;
 mod ingest;
 mod keyframes;
 mod leader;
@@ -28,6 +30,7 @@ mod problems;
 mod progress;
 mod push;
 mod query;
+mod read;
 mod reload;
 mod remote_read;
 mod repair;
@@ -55,11 +58,12 @@ pub use alertmanagers::Alertmanagers;
 pub use backup::{BlockListing, ListedBlock, RestoredHistory};
 pub use cache::{RangeQuery, RangeResponse};
 pub use endpoint::{Endpoint, body as read_response};
+pub use external::{ExternalPeriod, ExternalStatus, is_local_metric};
+pub use import::ReadBack;
 pub use problems::Problem;
 pub use push::PushMethod;
 pub use query::{QUERY_TIMEOUT, QueryContext};
 pub use reload::RELOADABLE_KEYS;
-pub use remote_read::RemoteResponse;
 pub use reports::{AGENT_LABEL, AgentReport, AgentWriter};
 pub use resources::{ITEM, PREFIX, series_name, was_selected};
 pub use scrape::{
@@ -67,8 +71,8 @@ pub use scrape::{
     discovery::{ListTargets, kubernetes::KubernetesApi},
 };
 pub use settings::{
-    Alerting, FileFinder, FileReader, KEYS, MonitorFile, MonitorJob, Settings, SettingsContext,
-    existing_files, files,
+    Alerting, External, FileFinder, FileReader, KEYS, MonitorFile, MonitorJob, Settings,
+    SettingsContext, existing_files, files,
 };
 pub use slots::Permit;
 use threads::Threads;
@@ -128,9 +132,11 @@ struct Shared {
     pushes: leader::Writer<push::LastWrite>,
     clocks: clock::PeerClocks,
     problems: problems::Problems,
+    external: external::State,
     /// Limits the outbound requests that peers are sending for this node.
     failover_calls: Semaphore,
     read_route: failover::Route,
+    reads: read::State,
 }
 
 impl History {
@@ -175,8 +181,10 @@ impl History {
             pushes: leader::Writer::default(),
             clocks: clock::PeerClocks::default(),
             problems: problems::Problems::default(),
+            external: external::State::new(directory.with_file_name("history-queue"), memory),
             failover_calls: Semaphore::new(failover::MAX_CALLS),
             read_route: failover::Route::default(),
+            reads: read::State::default(),
             monitors: parking_lot::Mutex::default(),
             reloaded: watch::Sender::new(Arc::new(settings.clone())),
             shards,
@@ -249,6 +257,7 @@ impl Shared {
         self.threads.supervise("history-eviction", shared(), eviction::run);
         self.threads.supervise("history-repair", shared(), repair::run);
         self.threads.supervise("history-reload", shared(), reload::run);
+        external::start(&self);
         self.threads.spawn(self.shards.while_leader(
             "history-push",
             &self.threads.stop,

@@ -110,6 +110,6 @@ impl Collector for History {
                 (format!("bellwether_history_{name}"), ConstGauge::new(value.cast_signed()));
             gauge.encode(encoder.encode_descriptor(&name, help, None, gauge.metric_type())?)?;
         }
-        Ok(())
+        self.0.encode_external(&mut encoder)
     }
 }

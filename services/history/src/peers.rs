@@ -94,6 +94,7 @@ impl History {
         });
         self.register_leader_call();
         clock::register(&self.0);
+        crate::external::register(&self.0);
         failover::register::<ScrapeRequest>(&self.0);
         failover::register::<DiscoveryRequest>(&self.0);
         failover::register::<WriteRequest>(&self.0);

@@ -23,11 +23,22 @@ pub enum Problem {
         /// The last error.
         reason: String,
     },
+    /// The external store fails to accept or return samples.
+    ExternalStore {
+        /// The operation that fails, and its error.
+        reason: String,
+    },
     /// It cannot reach a server, so another node sends its requests.
     Unreachable {
         /// Address or name of the server.
         target: String,
     },
+}
+
+impl Problem {
+    pub(crate) fn into_store_failure(self) -> Option<String> {
+        if let Self::ExternalStore { reason } = self { Some(reason) } else { None }
+    }
 }
 
 #[derive(Default)]
@@ -45,6 +56,15 @@ impl Problems {
         all.push(Arc::downgrade(&problem));
         problem
     }
+
+    /// Returns the error of a writer that the external store is holding up.
+    pub(crate) fn failing_store_write(&self) -> Option<String> {
+        self.reported().into_iter().find_map(Problem::into_store_failure)
+    }
+
+    fn reported(&self) -> Vec<Problem> {
+        self.0.lock().iter().filter_map(Weak::upgrade).map(Arc::unwrap_or_clone).collect()
+    }
 }
 
 impl History {
@@ -52,7 +72,14 @@ impl History {
     #[must_use]
     pub fn problems(&self) -> Vec<Problem> {
         let skew = self.0.clock_skew().map(|ahead_ms| Problem::ClockSkew { ahead_ms });
-        let reported = self.0.problems.0.lock();
-        reported.iter().filter_map(Weak::upgrade).map(Arc::unwrap_or_clone).chain(skew).collect()
+        let mut problems = self.0.problems.reported();
+        // The server of `read_url` usually gets its samples by remote write, and its outage should page once.
+        let is_reported = self.0.settings.read_url.is_some()
+            && problems.iter().any(|problem| matches!(problem, Problem::RemoteWrite { .. }));
+        if !is_reported {
+            problems.extend(self.0.store_problems());
+        }
+        problems.extend(skew);
+        problems
     }
 }

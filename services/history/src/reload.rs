@@ -12,7 +12,7 @@ use crate::{History, MonitorJob, Settings, Shared, forward, scrape};
 
 /// The keys that [`History::configure`] applies. The others require a restart.
 pub const RELOADABLE_KEYS: &[&str] =
-    &["scrape_configs", "remote_write", "otlp", "prometheus_config_file"];
+    &["scrape_configs", "remote_write", "external", "otlp", "prometheus_config_file"];
 
 impl History {
     /// Applies the [`RELOADABLE_KEYS`] of new settings.
@@ -77,7 +77,7 @@ impl Running {
     }
 
     fn update_receivers(&mut self, shared: &Arc<Shared>, settings: &Settings) {
-        let wanted = &settings.remote_write;
+        let wanted = Vec::from_iter(settings.receivers());
         self.receivers.retain(|known, _| wanted.iter().any(|one| one.definition == *known));
         for receiver in wanted {
             self.receivers.entry(receiver.definition).or_insert_with(|| {

@@ -74,7 +74,7 @@ impl Writer {
     async fn record(&self, packed: &Packed) -> Result<Option<String>, String> {
         let mut rejected = None;
         for batch in packed.batches() {
-            let admission = self.history.record(batch, TIMEOUT).await;
+            let admission = self.history.0.write_with_retries(batch, TIMEOUT).await;
             let admission = admission.map_err(|error| format!("not stored: {error}"))?;
             rejected = rejected.or_else(|| admission.rejection_message());
         }

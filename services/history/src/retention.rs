@@ -209,7 +209,9 @@ impl RetentionState {
     fn trim(&mut self, shared: &Shared) -> io::Result<()> {
         let flushed = shared.progress.get().flushed.clone();
         let mut upto = flushed.clone();
-        for receiver in &shared.current_settings().remote_write {
+        let settings = shared.current_settings();
+        let has_switched = shared.external_since().is_some();
+        for receiver in settings.receivers().filter(|one| !one.is_external || has_switched) {
             let sent = shared.shards.forwarded(&receiver.name)?;
             upto.iter_mut().zip(sent).for_each(|(upto, sent)| *upto = sent.min(*upto));
         }

@@ -43,9 +43,13 @@ pub use no_targets::NoTargets;
 pub(crate) use protocols::Protocols;
 use relabel::Relabel;
 pub(crate) use request::ScrapeRequest;
+pub(crate) use samples::REPORT_SERIES;
 use target::{Plan, Target};
 
 const MAX_TARGETS: usize = 20_000;
+/// Scrapes start in groups, this many milliseconds apart, because one that wakes the node alone finds the CPU's caches
+/// cold. Larger groups would show in `scrape_duration_seconds`.
+const PHASE_STEP_MS: u64 = 100;
 
 /// An entry of `scrape_configs`.
 #[derive(Debug, Clone)]
@@ -125,10 +129,11 @@ impl History {
     }
 }
 
-/// Waits for the next time that is `phase` after a multiple of the interval, and returns it.
+/// Waits for the next time that is about `phase` after a multiple of the interval, and returns it.
 pub(crate) async fn next_slot(shared: &Shared, interval: Millis, phase: u64) -> i64 {
     let now = shared.now();
-    let wait = interval.0 - (now.cast_unsigned().wrapping_sub(phase % interval.0)) % interval.0;
+    let phase = phase % interval.0 / PHASE_STEP_MS * PHASE_STEP_MS;
+    let wait = interval.0 - now.cast_unsigned().wrapping_sub(phase) % interval.0;
     // The extra millisecond prevents returning the same time twice.
     sleep(Duration::from_millis(wait + 1)).await;
     now + wait.cast_signed()
@@ -240,6 +245,10 @@ async fn scrape_loop(shared: Arc<Shared>, target: Target, mut plans: watch::Rece
         publish(state, &plan);
     }
     shared.targets.all.lock().remove(&key);
+    // The target's new node has its own queue, whose samples these markers could overtake.
+    if shared.external_since().is_some() && !role.borrow().is_leader() {
+        return;
+    }
     let stale_markers = cache.stale_markers(shared.now());
     // Without these staleness markers, the series would end only after the five-minute lookback.
     let _ = shared.write_with_retries(stale_markers, plan.interval.as_duration()).await;

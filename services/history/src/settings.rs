@@ -3,6 +3,7 @@
 mod access;
 pub(crate) mod cache;
 mod discovery;
+mod external;
 mod monitors;
 mod otlp;
 mod prometheus;
@@ -14,6 +15,7 @@ pub(crate) mod testing;
 use std::{
     collections::BTreeMap,
     path::{Path, PathBuf},
+    sync::Arc,
 };
 
 use model::{
@@ -28,6 +30,7 @@ use crate::{
     Endpoint,
     scrape::{Job, discovery::ListTargets, relabel::Relabel},
 };
+pub use external::External;
 pub use monitors::{MonitorFile, MonitorJob};
 pub use prometheus::{Alerting, existing_files, files};
 
@@ -83,6 +86,11 @@ pub const KEYS: &[Key] = &[
         "limits",
         ValueType::Object(LIMITS),
         "Cardinality limits: distinct values of a label within one metric.",
+    ),
+    Key::new(
+        "external",
+        ValueType::Object(external::KEYS),
+        "A store such as Thanos, which holds scraped and pushed samples instead of the nodes.",
     ),
     Key::new(
         "read_url",
@@ -152,7 +160,15 @@ const REMOTE_WRITE: &[Key] = access::with_http_keys![
     Key::new("remote_timeout", ValueType::Duration(Millis(1), DAY), "Timeout of a request.")
         .defaults_to("30s"),
     Key::new("queue_config", ValueType::Object(QUEUE), "Settings of the queue."),
+    SEND_HISTOGRAMS,
 ];
+
+const SEND_HISTOGRAMS: Key = Key::new(
+    "send_native_histograms",
+    ValueType::Bool,
+    "Set to false if the server does not support native histograms.",
+)
+.defaults_to("true");
 
 const QUEUE: &[Key] = &[Key::new(
     "sample_age_limit",
@@ -175,6 +191,8 @@ pub struct Settings {
     pub retention: Millis,
     /// External server that serves queries instead of this node.
     pub read_url: Option<Endpoint>,
+    /// The store for scraped and pushed samples. [`crate::History::external`] returns the one in use.
+    pub external: Option<Arc<External>>,
     /// The rules and Alertmanagers of `prometheus_config_file`.
     pub alerting: Alerting,
     /// The top-level section `quotas`, which the configuration loader sets. A reload applies it.
@@ -204,6 +222,9 @@ pub(crate) struct RemoteWriteTarget {
     pub(crate) definition: u128,
     pub(crate) endpoint: Endpoint,
     pub(crate) relabel: Relabel,
+    pub(crate) sends_histograms: bool,
+    /// True for `history.external.write`.
+    pub(crate) is_external: bool,
 }
 
 /// Reads a YAML file and passes its content to a decoder. Returns the errors, each with file and line.
@@ -244,6 +265,10 @@ impl Settings {
             late: table.value("late"),
             rollups: table.each("rollups", rollup),
             read_url: table.table("read_url").and_then(|one| access::endpoint(&one, context)),
+            external: table
+                .table("external")
+                .and_then(|one| external::decode(&one, context))
+                .map(Arc::new),
             remote_write: table.each("remote_write", |one| receiver(one, context)),
             scrape_configs: table.each("scrape_configs", |one| scrape::job(one, context)),
             monitor_files: table.each("monitor_files", |one| monitors::file(one, context)),
@@ -251,10 +276,22 @@ impl Settings {
             label_values: limits.value("label_values"),
             labels: limits.value("labels"),
         };
-        distinct(table, "remote_write", settings.remote_write.iter().map(|one| &one.name));
+        if settings.external.is_some() && settings.read_url.is_some() {
+            table.problem("external", "`external.read` serves the queries; remove `read_url`");
+        }
+        distinct(table, "remote_write", settings.receivers().map(|one| &one.name));
         distinct(table, "scrape_configs", settings.scrape_configs.iter().map(|one| &one.name));
         prometheus::load(table, context, &mut settings);
         settings
+    }
+
+    pub(crate) fn external_receiver(&self) -> Option<&RemoteWriteTarget> {
+        self.external.as_ref()?.write.as_ref()
+    }
+
+    /// Returns the endpoints to which the journal is forwarded.
+    pub(crate) fn receivers(&self) -> impl Iterator<Item = &RemoteWriteTarget> {
+        self.external_receiver().into_iter().chain(&self.remote_write)
     }
 
     pub(crate) fn limits(&self, series_bytes: usize) -> Limits {
@@ -300,6 +337,8 @@ fn receiver(table: &Table<'_>, context: &SettingsContext<'_>) -> Option<RemoteWr
         name: table.get("name").unwrap_or_else(address),
         endpoint,
         relabel,
+        sends_histograms: table.value(SEND_HISTOGRAMS.name),
+        is_external: false,
     })
 }
 

@@ -1,4 +1,4 @@
-//! Write path: samples are decoded, admitted and proposed to Raft.
+//! Write path: samples are decoded, admitted and proposed to Raft, or passed on to the external store.
 
 use std::{
     sync::{Arc, atomic::Ordering::Relaxed},
@@ -19,6 +19,17 @@ const WRITE_WAIT_TIMEOUT: Duration = Duration::from_secs(5);
 const MAX_CONCURRENT_PROPOSALS: usize = 4;
 pub(crate) const RETRY_INTERVAL: Duration = Duration::from_millis(250);
 
+/// The way of a write's samples if there is an external store. Local metrics always go through Raft.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Delivery {
+    /// Through Raft.
+    Local,
+    /// Through this node's disk queue.
+    Queued,
+    /// Directly to the store, before the write returns.
+    Relayed,
+}
+
 impl History {
     /// Acquires a permit to read and store a request body, which bounds the total memory of writes.
     ///
@@ -30,8 +41,8 @@ impl History {
         permit.map_err(|_| Unavailable("too many writes are in progress; try again".to_owned()))
     }
 
-    /// Stores the valid samples of a message within a scope, and reports the rejected ones. Returns once a majority has
-    /// them.
+    /// Stores the valid samples of a message within a scope, and reports the rejected ones. Returns once a majority, or
+    /// the external store, has them.
     ///
     /// # Errors
     ///
@@ -42,7 +53,7 @@ impl History {
         decode: impl FnOnce() -> Result<Decoded, DecodeError> + Send + 'static,
     ) -> Result<Admission, WriteError> {
         let author = Author { scope: scope.clone(), is_rule: false };
-        self.0.write_as(author, |shared| &shared.admission, decode).await
+        self.0.write_as(author, |shared| &shared.admission, Delivery::Relayed, decode).await
     }
 
     /// Stores the output of rules, retrying for up to `retry_for`, for example while there is no leader.
@@ -51,7 +62,7 @@ impl History {
     ///
     /// See [`WriteError`].
     pub async fn record(&self, batch: Batch, retry_for: Duration) -> Result<Admission, WriteError> {
-        self.0.write_with_retries(batch, retry_for).await
+        self.0.retry_as(Author::default(), Delivery::Local, batch, retry_for).await
     }
 
     /// Like [`Self::record`], for a team's rules: confines the series to the scope, and applies its quota.
@@ -65,7 +76,14 @@ impl History {
         batch: Batch,
         retry_for: Duration,
     ) -> Result<Admission, WriteError> {
-        self.0.retry_as(Author { scope: scope.clone(), is_rule: true }, batch, retry_for).await
+        self.0
+            .retry_as(
+                Author { scope: scope.clone(), is_rule: true },
+                Delivery::Local,
+                batch,
+                retry_for,
+            )
+            .await
     }
 }
 
@@ -74,21 +92,23 @@ impl Shared {
         self: &Arc<Self>,
         decode: impl FnOnce() -> Result<Decoded, DecodeError> + Send + 'static,
     ) -> Result<Admission, WriteError> {
-        self.write_through(|shared| &shared.admission, decode).await
+        self.write_through(|shared| &shared.admission, Delivery::Relayed, decode).await
     }
 
     pub(crate) async fn write_through(
         self: &Arc<Self>,
         controller: fn(&Self) -> &AdmissionController,
+        delivery: Delivery,
         decode: impl FnOnce() -> Result<Decoded, DecodeError> + Send + 'static,
     ) -> Result<Admission, WriteError> {
-        self.write_as(Author::default(), controller, decode).await
+        self.write_as(Author::default(), controller, delivery, decode).await
     }
 
     async fn write_as(
         self: &Arc<Self>,
         author: Author,
         controller: fn(&Self) -> &AdmissionController,
+        delivery: Delivery,
         decode: impl FnOnce() -> Result<Decoded, DecodeError> + Send + 'static,
     ) -> Result<Admission, WriteError> {
         self.check_capacity().await?;
@@ -96,14 +116,29 @@ impl Shared {
         let admit = move |shared: &Self| {
             let Decoded { mut batch, mut admission, .. } = decode()?;
             shared.confine(&author, &mut batch, &mut admission)?;
+            let external = match delivery {
+                Delivery::Local => Vec::new(),
+                Delivery::Queued | Delivery::Relayed => {
+                    shared.take_external(controller(shared), &mut batch, &mut admission)
+                }
+            };
             controller(shared).admit(shared.store()?, &batch, shared.now(), &mut admission);
             let packed: Vec<Arc<[u8]>> =
                 admission.accepted.drain(..).map(|batch| Batch::pack(&batch).into()).collect();
-            Ok::<_, WriteError>((admission, packed))
+            Ok::<_, WriteError>((admission, packed, external))
         };
-        let (admission, packed) = self.blocking(admit).await??;
+        let (mut admission, packed, external) = self.blocking(admit).await??;
         drop(permit);
-        self.propose(packed).await?;
+        // The step that is more likely to fail comes first, so that retries do not repeat the other.
+        if external.is_empty() {
+            self.propose(packed).await?;
+        } else if delivery == Delivery::Relayed {
+            Box::pin(self.relay(external, &mut admission)).await?;
+            self.propose(packed).await?;
+        } else {
+            self.propose(packed).await?;
+            self.blocking(move |shared| shared.enqueue(&external)).await??;
+        }
         self.count(&admission);
         Ok(admission)
     }
@@ -124,6 +159,7 @@ impl Shared {
             let found = id.parse().ok().and_then(|id| self.shards.local_resource(&id));
             found.is_some_and(|row| !author.scope.selector().matches(&row.spec.labels))
         };
+        self.ledger.set_external(self.external_since().is_some());
         Ok(self.ledger.confine(
             store,
             (author, &settings.quotas),
@@ -156,12 +192,13 @@ impl Shared {
         batch: Batch,
         retry_for: Duration,
     ) -> Result<Admission, WriteError> {
-        self.retry_as(Author::default(), batch, retry_for).await
+        self.retry_as(Author::default(), Delivery::Queued, batch, retry_for).await
     }
 
     async fn retry_as(
         self: &Arc<Self>,
         author: Author,
+        delivery: Delivery,
         batch: Batch,
         retry_for: Duration,
     ) -> Result<Admission, WriteError> {
@@ -169,7 +206,7 @@ impl Shared {
         loop {
             let batch = batch.clone();
             match self
-                .write_as(author.clone(), |shared| &shared.admission, || Ok(batch.into()))
+                .write_as(author.clone(), |shared| &shared.admission, delivery, || Ok(batch.into()))
                 .await
             {
                 Err(_) if tokio::time::Instant::now() < until => {

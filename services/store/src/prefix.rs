@@ -40,7 +40,7 @@ prefixes! {
     Alert = "alert/",
     /// Changes that wait for a second admin, by id.
     Approval = "approval/",
-    /// Days that have received old samples from agents.
+    /// Days that have received old samples from agents or imports.
     BacklogDay = "backlog-day/",
     /// The time of the last backup.
     LastBackup = "backup/last",
@@ -56,6 +56,8 @@ prefixes! {
     SeriesDeletion = "deleted-series/",
     /// The latest outcome of each integration of a receiver.
     Delivery = "delivery/",
+    /// The periods in which samples went to the external store.
+    ExternalHistory = "external-history",
     /// Groups of alerts, with the state of their notifications.
     AlertGroup = "group/",
     /// The counters and the link secret of alerting.

@@ -2,12 +2,16 @@
 
 mod agreement;
 mod caching;
+mod external_reads;
+mod external_writes;
 mod forwarding;
+mod import;
 mod ingestion;
 mod pushing;
 mod recovery;
 mod replicas;
 mod resources;
 mod scraping;
+mod stores;
 mod support;
 mod victoria;

@@ -1,4 +1,4 @@
-//! Delivers one remote write message, retrying indefinitely.
+//! Delivers remote write messages, retrying indefinitely.
 
 use std::{
     sync::{Arc, atomic::Ordering::Relaxed},
@@ -7,11 +7,16 @@ use std::{
 
 use model::Backoff;
 use tokio::time::{Instant, sleep, timeout};
-use tracing::{info, warn};
+use tracing::{debug, info, warn};
 use wire::remote_write::Message;
 
-use super::request::{SendOutcome, WriteRequest};
-use crate::{Problem, Shared, failover::Route, settings::RemoteWriteTarget};
+use super::{Bisection, Messages, SendOutcome, Splits, WriteRequest, messages::CUSTOM_BUCKETS};
+use crate::{
+    Problem, Shared,
+    external::Loss,
+    failover::{Route, own_reason},
+    settings::RemoteWriteTarget,
+};
 
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(30), Duration::from_secs(5));
 /// After this many consecutive rejections, a rejected part of a message is dropped instead of split further.
@@ -21,15 +26,17 @@ const MAX_BACKLOG_SPLITS: usize = 16;
 const MAX_PAUSE: Duration = Duration::from_secs(60);
 /// A request counts as failing after this time, because the timeouts of all nodes together take minutes.
 const STALL_TIMEOUT: Duration = Duration::from_secs(15);
+/// Rules wait while writes to the external store fail, so its first six retries or so do not count.
+const GRACE_PERIOD: Duration = Duration::from_secs(1);
 /// Remote write counts as failing once the receiver has accepted nothing of this many messages in a row. A single one
 /// may be a duplicate.
 const MAX_REJECTED_MESSAGES: usize = 2;
 
-pub(super) struct RemoteWriter<'a> {
+pub(crate) struct RemoteWriter<'a> {
     shared: &'a Arc<Shared>,
     receiver: &'a Arc<RemoteWriteTarget>,
     /// True if the receiver may already have part of the message, which it then rejects as out of order.
-    pub(super) is_resending: bool,
+    pub(crate) is_resending: bool,
     /// True if the receiver has accepted nothing of the last message of a backlog.
     rejects_backlog: bool,
     warned_at: Option<Instant>,
@@ -40,66 +47,117 @@ pub(super) struct RemoteWriter<'a> {
 }
 
 impl<'a> RemoteWriter<'a> {
-    pub(super) fn new(shared: &'a Arc<Shared>, receiver: &'a Arc<RemoteWriteTarget>) -> Self {
+    pub(crate) fn new(shared: &'a Arc<Shared>, receiver: &'a Arc<RemoteWriteTarget>) -> Self {
         Self {
             shared,
             receiver,
             is_resending: true,
             rejects_backlog: false,
             warned_at: None,
-            route: Arc::default(),
+            route: if receiver.is_external {
+                Arc::clone(&shared.external.route)
+            } else {
+                Arc::default()
+            },
             unaccepted_messages: 0,
             failure: None,
         }
     }
 
-    /// Sends a message. A rejected one is resent in halves, because Prometheus drops a whole message for one bad
-    /// sample.
-    pub(super) async fn deliver(&mut self, message: &Message) {
-        self.unaccepted_messages += 1;
-        self.send_parts(message, None).await;
+    pub(crate) async fn deliver(&mut self, messages: &Messages) {
+        for message in &messages.old {
+            self.deliver_backlog(message).await;
+        }
+        for message in &messages.current {
+            self.unaccepted_messages += usize::from(!self.receiver.is_external);
+            self.send_parts(message, None).await;
+        }
+        for message in &messages.backlog {
+            self.deliver_backlog(message).await;
+        }
+        if messages.unsupported > 0 {
+            self.count_dropped(messages.unsupported, CUSTOM_BUCKETS);
+        }
     }
 
-    /// Sends old samples of agents. A receiver that rejects them all costs one request per message, so that current
-    /// samples do not wait behind thousands of them.
-    pub(super) async fn deliver_backlog(&mut self, message: &Message) {
+    /// Sends a body that the receiver may have already, so that a rejection is no loss.
+    pub(crate) async fn deliver_repetition(&mut self, body: Vec<u8>) {
+        if let Some(reason) = self.send_with_retries(body).await {
+            debug!(reason, "a watermark or a repeated request was rejected");
+        }
+        self.failure = None;
+    }
+
+    /// Sends old samples. A receiver that rejects them all costs one request per message, so that current samples do
+    /// not wait behind thousands of them.
+    async fn deliver_backlog(&mut self, message: &Message) {
         let max_splits = if self.rejects_backlog { 0 } else { MAX_BACKLOG_SPLITS };
         self.rejects_backlog = !self.send_parts(message, Some(max_splits)).await;
     }
 
     /// Returns true if any part was accepted.
     async fn send_parts(&mut self, message: &Message, max_splits: Option<usize>) -> bool {
-        let (mut waiting, mut splits, mut has_accepted) = (vec![(0, message.entries())], 0, false);
-        while let Some((from, to)) = waiting.pop() {
-            let rejection = self.send_with_retries(message.part(from..to)).await;
-            let may_split =
-                max_splits.map_or(self.is_resending || splits < MAX_SPLITS, |max| splits < max);
-            match rejection {
-                None => {
-                    self.shared.counts.sent.fetch_add((to - from) as u64, Relaxed);
-                    (splits, has_accepted) = (0, true);
-                    self.unaccepted_messages = 0;
-                    self.failure = None;
+        let mut bisection = Bisection::new(message.entries());
+        let mut has_accepted = false;
+        while let Some(part) = bisection.next_part() {
+            let entries = part.len() as u64;
+            let body = message.part(part.clone());
+            let copy = self.receiver.is_external.then(|| body.clone());
+            let Some(reason) = self.send_with_retries(body).await else {
+                bisection.accept();
+                has_accepted = true;
+                self.count_sent(entries);
+                self.unaccepted_messages = 0;
+                self.failure = None;
+                if let Some(body) = copy {
+                    self.shared.external.recent.lock().push(body);
                 }
-                Some(_) if to - from > 1 && may_split => {
-                    waiting.extend([(from.midpoint(to), to), (from, from.midpoint(to))]);
-                    splits += 1;
-                }
-                Some(reason) => {
-                    self.shared.counts.rejected_by_receiver.fetch_add((to - from) as u64, Relaxed);
-                    self.warn("the remote write receiver rejected samples; dropping them", &reason);
-                    if self.unaccepted_messages >= MAX_REJECTED_MESSAGES {
-                        self.report_failure(&reason);
-                    }
-                }
+                continue;
+            };
+            if let Some(lost) = bisection.reject(part, &reason, self.limit(max_splits)) {
+                self.count_sent(entries - lost);
+                self.count_dropped(lost, &reason);
             }
         }
         has_accepted
     }
 
+    fn limit(&self, max_splits: Option<usize>) -> Splits {
+        if self.receiver.is_external {
+            return max_splits.map_or(Splits::EXTERNAL, Splits::Total);
+        }
+        let default = if self.is_resending { usize::MAX } else { MAX_SPLITS };
+        Splits::Consecutive(max_splits.unwrap_or(default))
+    }
+
+    fn count_sent(&self, samples: u64) {
+        self.shared.counts.sent.fetch_add(samples, Relaxed);
+        if self.receiver.is_external {
+            self.shared.external.losses.lock().sent += samples;
+        }
+    }
+
+    fn count_dropped(&mut self, samples: u64, reason: &str) {
+        self.shared.counts.rejected_by_receiver.fetch_add(samples, Relaxed);
+        if !self.receiver.is_external {
+            self.warn("the remote write receiver rejected samples; dropping them", reason);
+            if self.unaccepted_messages >= MAX_REJECTED_MESSAGES {
+                self.report_failure(reason);
+            }
+            return;
+        }
+        self.failure = None;
+        if self.is_resending {
+            self.warn("the store rejected samples that it may have received before", reason);
+        } else {
+            self.shared.external.losses.lock().record(Loss::Rejected, samples, reason);
+        }
+    }
+
     /// Retries until the body is accepted or rejected. Returns the reason for a rejection.
     async fn send_with_retries(&mut self, body: Vec<u8>) -> Option<String> {
         let mut backoff = BACKOFF;
+        let began = Instant::now();
         let request = WriteRequest { receiver: Arc::clone(self.receiver), body };
         loop {
             match self.send(&request).await {
@@ -112,7 +170,9 @@ impl<'a> RemoteWriter<'a> {
                     self.is_resending = true;
                     self.shared.counts.failed_sends.fetch_add(1, Relaxed);
                     self.warn("remote write has failed; the samples stay queued", &reason);
-                    self.report_failure(&reason);
+                    if !self.receiver.is_external || began.elapsed() > GRACE_PERIOD {
+                        self.report_failure(&reason);
+                    }
                     let pause = backoff.next_delay();
                     sleep(requested_delay.unwrap_or(pause).clamp(pause, MAX_PAUSE)).await;
                     continue;
@@ -137,14 +197,18 @@ impl<'a> RemoteWriter<'a> {
         };
         // The attempt of another node may have arrived without a response.
         self.is_resending |= route.peer() != previous_peer;
+        if self.receiver.is_external && sent.is_err() {
+            self.shared.external.recent.lock().mark_unconfirmed();
+        }
         sent.unwrap_or_else(|reason| SendOutcome::Retry(reason, None))
     }
 
     /// Reports remote write as failing, until the receiver accepts samples.
-    pub(super) fn report_failure(&mut self, reason: &str) {
-        let problem = Problem::RemoteWrite {
-            receiver: self.receiver.name.clone(),
-            reason: reason.to_owned(),
+    pub(crate) fn report_failure(&mut self, reason: &str) {
+        let problem = if self.receiver.is_external {
+            Problem::ExternalStore { reason: format!("writes fail: {}", own_reason(reason)) }
+        } else {
+            Problem::RemoteWrite { receiver: self.receiver.name.clone(), reason: reason.to_owned() }
         };
         self.failure = Some(self.shared.problems.report(problem));
     }

@@ -18,8 +18,8 @@ use crate::{
 
 #[derive(Clone)]
 pub(crate) struct WriteRequest {
-    pub(super) receiver: Arc<RemoteWriteTarget>,
-    pub(super) body: Vec<u8>,
+    pub(crate) receiver: Arc<RemoteWriteTarget>,
+    pub(crate) body: Vec<u8>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -49,7 +49,7 @@ impl Outbound for WriteRequest {
 
     fn resolve(shared: &Shared, reference: Reference) -> Option<Self> {
         let settings = shared.current_settings();
-        let receiver = settings.remote_write.iter().find(|one| one.name == reference.receiver)?;
+        let receiver = settings.receivers().find(|one| one.name == reference.receiver)?;
         Some(Self { receiver: Arc::new(receiver.clone()), body: reference.body })
     }
 

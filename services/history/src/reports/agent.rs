@@ -12,7 +12,7 @@ use super::{
     encode::{Encoded, Packed, encode},
     inherit,
 };
-use crate::{History, WriteError};
+use crate::{History, WriteError, write::Delivery};
 
 /// The label that names the agent of a series.
 pub const AGENT_LABEL: &str = "agent";
@@ -67,9 +67,16 @@ impl AgentWriter {
         let encoded = shared.blocking(move |_| encode_all(&reports, targets));
         let (packed, targets, mut problems) = encoded.await?;
         for batch in packed.batches() {
-            let written =
-                shared.write_through(|shared| &shared.backlog_admission, || Ok(batch.into()));
+            let written = shared.write_through(
+                |shared| &shared.backlog_admission,
+                Delivery::Queued,
+                || Ok(batch.into()),
+            );
             problems.extend(written.await?.rejection_message());
+        }
+        // The agent deletes its copy next.
+        if shared.external_since().is_some() {
+            shared.sync_queue().await?;
         }
         self.targets = targets;
         Ok(problems)

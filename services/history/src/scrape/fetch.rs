@@ -1,6 +1,9 @@
 //! One scrape: fetching the response and storing its samples.
 
-use std::{sync::Arc, time::Instant};
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 use wire::DecodeError;
 
@@ -51,7 +54,13 @@ pub(super) async fn scrape(
         Ok(body) => body.duration.as_secs_f64(),
         Err(_) => began.elapsed().min(plan.timeout.as_duration()).as_secs_f64(),
     };
+    let is_external = shared.external_since().is_some();
+    if is_external {
+        cache.keyframes.clear();
+        cache.renewal = Default::default();
+    }
     cache.expire_keyframes(shared.shards.applied_indexes()[0]);
+    let is_first = cache.series.is_empty();
     let (mut scraped, mut permit) = match fetched {
         Ok(mut body) => {
             let permit = match body.permit.take() {
@@ -65,6 +74,9 @@ pub(super) async fn scrape(
                 let page = body.decompress(max_bytes(&plan)).map(|()| (&*body.bytes, format));
                 Scraped::read((&target, &plan), page, (time, seconds), cache)
             };
+            // More threads than CPUs would be no faster, and each retains its own heap.
+            let _decoder =
+                if is_short { None } else { shared.threads.decoders.acquire().await.ok() };
             let Ok(scraped) = cache.run(shared, is_short, read).await else {
                 return (seconds, None);
             };
@@ -74,10 +86,30 @@ pub(super) async fn scrape(
     };
     drop(permit.take_if(|_| store::is_small(cache, &scraped)));
     let failure = scraped.failure.take();
-    let stored = store::store(shared, cache, scraped, plan.interval.as_duration()).await;
+    let interval = plan.interval.as_duration();
+    let stored = if is_external {
+        store::store_externally(shared, scraped, permit.take(), interval).await
+    } else {
+        store::store(shared, cache, scraped, interval).await
+    };
     cache.advance();
+    drop(permit);
+    if is_first && !is_external {
+        share_labels(shared, cache, interval).await;
+    }
     match stored {
         Ok(admission) => (seconds, failure.or_else(|| admission.rejection_message())),
         Err(error) => (seconds, Some(format!("the samples were not stored: {error}"))),
     }
+}
+
+/// Frees the cache's own labels at once, so that the next new target reuses their memory. If all targets kept them until
+/// their keyframes, they would leave a hole beside each label set of the index.
+async fn share_labels(shared: &Arc<Shared>, cache: &mut Cache, interval: Duration) {
+    shared.catch_up(interval / 10).await;
+    let _decoder = shared.threads.decoders.acquire().await;
+    let share =
+        |shared: &Shared, cache: &mut Cache| shared.store().map(|store| cache.share_labels(store));
+    // After a failure, building the keyframes shares them.
+    let _ = cache.run(shared, false, share).await;
 }

@@ -14,7 +14,7 @@ use super::{
 /// Metadata rarely changes: it is stored with the first scrape, and then at this interval.
 const METADATA_INTERVAL_MS: i64 = 600_000;
 /// Series about the scrape itself, which are written even if it fails. The last three are `extra_scrape_metrics`.
-const REPORT_SERIES: [&str; 8] = [
+pub(crate) const REPORT_SERIES: [&str; 8] = [
     "up",
     "scrape_duration_seconds",
     "scrape_samples_scraped",

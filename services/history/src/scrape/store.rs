@@ -4,8 +4,11 @@
 
 use std::{mem, sync::Arc, time::Duration};
 
-use series::Admission;
-use tokio::time::{Instant, sleep};
+use series::{Admission, frame::Part};
+use tokio::{
+    sync::OwnedSemaphorePermit,
+    time::{Instant, sleep},
+};
 
 use super::{
     cache::Cache,
@@ -75,6 +78,41 @@ pub(super) async fn store(
     Ok(admission)
 }
 
+/// Queues a scrape without keyframes for the external store. Only its local metrics, such as `up`, go through Raft.
+pub(super) async fn store_externally(
+    shared: &Arc<Shared>,
+    Scraped { time, mut batch, .. }: Scraped,
+    body_permit: Option<OwnedSemaphorePermit>,
+    interval: Duration,
+) -> Result<Admission, WriteError> {
+    let until = Instant::now() + interval / 2;
+    let split = move |shared: &Shared| {
+        let _permit = body_permit;
+        let mut admission = Admission::default();
+        let external = shared.take_external(&shared.admission, &mut batch, &mut admission);
+        let queued = shared.enqueue(&external);
+        shared.admission.admit(shared.store()?, &batch, shared.now(), &mut admission);
+        Ok::<_, Unavailable>((admission, queued))
+    };
+    let (admission, queued) = shared.blocking(split).await??;
+    shared.check_capacity().await?;
+    let is_small = matches!(&admission.accepted[..], [only] if only.size() <= SMALL_BATCH_BYTES);
+    loop {
+        let parts = admission.accepted.iter().cloned().map(Part::Batch).collect();
+        match commit(shared, parts, is_small && may_linger(shared, time, interval), &mut 0).await {
+            Err(_) if Instant::now() < until => sleep(RETRY_INTERVAL).await,
+            committed => break committed.and(queued)?,
+        }
+    }
+    shared.count(&admission);
+    Ok(admission)
+}
+
+/// Waiting for other scrapes must not cost the next one of this target.
+fn may_linger(shared: &Shared, scraped_at: i64, interval: Duration) -> bool {
+    Duration::from_millis(shared.now().abs_diff(scraped_at)) + 3 * LINGER < interval
+}
+
 async fn write_deltas(
     shared: &Arc<Shared>,
     cache: &mut Cache,
@@ -83,9 +121,7 @@ async fn write_deltas(
 ) -> Result<Admission, Unavailable> {
     shared.check_capacity().await?;
     let is_small = is_small(cache, &scraped);
-    // Waiting must not cost the next scrape.
-    let has_time =
-        Duration::from_millis(shared.now().abs_diff(scraped.time)) + 3 * LINGER < interval;
+    let has_time = may_linger(shared, scraped.time, interval);
     let encode = move |shared: &Shared, cache: &mut Cache| {
         let at = (shared.now(), shared.shards.applied_indexes()[0]);
         shared.store().map(|store| cache.encode((&shared.admission, store), &scraped, at))

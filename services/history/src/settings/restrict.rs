@@ -26,6 +26,16 @@ impl Settings {
         }
     }
 
+    /// Applies the client's address policy to the external store.
+    pub fn restrict_external(&mut self, client: &Arc<Client>) {
+        let Some(external) = self.external.as_mut().map(Arc::make_mut) else { return };
+        external.read.access.restrict(client);
+        if let Some(target) = &mut external.write {
+            target.endpoint.access.restrict(client);
+            redefine(&mut target.definition, "restricted");
+        }
+    }
+
     /// Lets a job scrape only the targets that the origins of all its secrets allow.
     pub fn bind_job(&mut self, name: &str, secrets: BTreeMap<String, Vec<AllowedOrigin>>) {
         let Some(job) = self.job(name) else { return };

@@ -38,6 +38,11 @@ pub(super) async fn save(
             "some samples are missing or damaged on this node, and so in this backup; use another node if possible",
         );
     }
+    if listing.external {
+        target.note(
+            "this backup excludes the samples in `history.external`; back up that store separately",
+        );
+    }
     let (earlier, count) = (earlier_blocks(target).await, listing.blocks.len());
     let (mut files, mut downloaded, mut last_progress) = (Vec::new(), 0, Instant::now());
     for block in listing.blocks {

@@ -1,0 +1,113 @@
+//! Counts the samples that never reach the store, and decides when that needs an operator.
+//!
+//! Invariant: a trickle of rejections raises no alert, because a permanent alert would hide the next outage.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+use tracing::warn;
+
+/// A single loss must outlast the minute for which the alert is pending.
+const WINDOW: Duration = Duration::from_secs(120);
+/// The threshold of `PrometheusRemoteStorageFailures` in Prometheus's mixin.
+const MAX_LOST_PERCENT: u64 = 1;
+
+#[derive(Clone, Copy)]
+pub(crate) enum Loss {
+    Overflow,
+    Disk,
+    Damaged,
+    Rejected,
+}
+
+impl Loss {
+    pub(super) const ALL: [Self; 4] = [Self::Overflow, Self::Disk, Self::Damaged, Self::Rejected];
+
+    pub(super) fn as_str(self) -> &'static str {
+        match self {
+            Self::Overflow => "overflow",
+            Self::Disk => "disk",
+            Self::Damaged => "damaged",
+            Self::Rejected => "rejected",
+        }
+    }
+}
+
+#[derive(Default)]
+pub(crate) struct Losses {
+    pub(crate) sent: u64,
+    /// By [`Loss`].
+    pub(super) dropped: [u64; Loss::ALL.len()],
+    /// The last two windows with losses, so that the alert does not flap when a new one starts.
+    previous: Option<Window>,
+    current: Option<Window>,
+}
+
+struct Window {
+    began: Instant,
+    last_loss: Instant,
+    sent_before: u64,
+    lost: u64,
+    /// True if the queue has failed, which matters at any rate.
+    is_severe: bool,
+    reason: String,
+}
+
+impl Losses {
+    pub(crate) fn record(&mut self, loss: Loss, samples: u64, reason: &str) {
+        if samples == 0 {
+            return;
+        }
+        self.dropped[loss as usize] += samples;
+        if let Some(ended) = self.current.take_if(|window| window.began.elapsed() > WINDOW) {
+            self.previous = Some(ended);
+        }
+        let window = self.current.get_or_insert_with(|| {
+            warn!(samples, reason, "samples for the external store were dropped");
+            Window {
+                began: Instant::now(),
+                last_loss: Instant::now(),
+                sent_before: self.sent,
+                lost: 0,
+                is_severe: false,
+                reason: reason.to_owned(),
+            }
+        });
+        window.lost += samples;
+        window.last_loss = Instant::now();
+        if matches!(loss, Loss::Overflow | Loss::Disk) {
+            window.is_severe = true;
+            reason.clone_into(&mut window.reason);
+        }
+    }
+
+    pub(super) fn problem(&self) -> Option<String> {
+        let windows = self.current.iter().chain(&self.previous);
+        let mut recent = windows.filter(|window| window.last_loss.elapsed() < WINDOW);
+        let found = recent.find(|window| {
+            let total = window.lost + self.sent - window.sent_before;
+            window.is_severe || window.lost * 100 > total * MAX_LOST_PERCENT
+        });
+        found.map(|window| format!("samples were dropped: {}", window.reason))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn any_overflow_and_more_than_a_percent_of_rejections_are_a_problem_for_a_while() {
+        for (loss, samples, is_problem) in
+            [(Loss::Overflow, 1, true), (Loss::Rejected, 10, false), (Loss::Rejected, 11, true)]
+        {
+            let mut losses = Losses { sent: 1_000_000, ..Losses::default() };
+            losses.record(loss, samples, "why");
+            losses.sent += 1_000;
+            tokio::time::advance(WINDOW * 3 / 4).await;
+            assert_eq!(losses.problem().is_some(), is_problem, "{samples}");
+            tokio::time::advance(WINDOW).await;
+            assert_eq!(losses.problem(), None);
+        }
+    }
+}
