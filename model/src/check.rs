@@ -4,7 +4,7 @@
 
 use std::{fmt, sync::OnceLock};
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, Serializer, ser::SerializeTuple};
 use serde_json::{Value, json};
 
 use crate::{
@@ -35,23 +35,42 @@ const SECRET_KEYS: [&str; 7] = [
 pub(crate) const SOURCE: &str = "source";
 
 /// One check, as declared. [`CheckSpec::to_json`] returns it in full; API clients get [`crate::kind::Kinds::redacted`].
-#[derive(Clone, PartialEq, Serialize, Deserialize)]
-#[serde(from = "StoredCheck", into = "StoredCheck")]
+#[derive(Clone, PartialEq, Deserialize)]
+#[serde(from = "StoredCheck")]
 pub struct CheckSpec {
     kind: Box<str>,
     /// The document as JSON text, which is compact and canonical.
     document: Box<str>,
     runs: RunsOn,
-    warnings: WarningCache,
+    /// Cached because every list shows them.
+    warnings: Derived<Box<[Problem]>>,
+    /// Cached because the legacy format takes two conversions of the JSON document, and every health change stores it.
+    encoded: Derived<Box<[u8]>>,
 }
 
-/// The check's warnings, cached on first use because every list shows them. They are derived from the other fields.
+/// A value that is computed from the other fields on first use.
 #[derive(Clone, Default)]
-struct WarningCache(OnceLock<Box<[Problem]>>);
+struct Derived<T>(OnceLock<T>);
 
-impl PartialEq for WarningCache {
+impl<T> PartialEq for Derived<T> {
     fn eq(&self, _: &Self) -> bool {
         true
+    }
+}
+
+impl Serialize for CheckSpec {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let stored = || StoredCheck::from(self.clone());
+        // The check of a discovered resource needs no conversion, so a cache would only take memory.
+        if serializer.is_human_readable() || self.feed().is_some() {
+            return stored().serialize(serializer);
+        }
+        let encode = || postcard::to_stdvec(&stored()).expect("a check is plain data").into();
+        let bytes = self.encoded.0.get_or_init(encode);
+        // The only binary format is postcard, which writes a tuple of bytes verbatim.
+        let mut tuple = serializer.serialize_tuple(bytes.len())?;
+        bytes.iter().try_for_each(|byte| tuple.serialize_element(byte))?;
+        tuple.end()
     }
 }
 
@@ -103,7 +122,8 @@ impl CheckSpec {
 
     pub(crate) fn set_document(&mut self, document: &Value) {
         self.document = document.to_string().into();
-        self.warnings = WarningCache::default();
+        self.warnings = Derived::default();
+        self.encoded = Derived::default();
     }
 
     /// Returns the warnings, computing them with `find` on the first call.
@@ -183,7 +203,13 @@ impl CheckSpec {
     }
 
     pub(crate) fn from_parts((kind, document, runs_on): (Box<str>, Box<str>, RunsOn)) -> Self {
-        Self { kind, document, runs: runs_on, warnings: WarningCache::default() }
+        Self {
+            kind,
+            document,
+            runs: runs_on,
+            warnings: Derived::default(),
+            encoded: Derived::default(),
+        }
     }
 }
 
@@ -193,5 +219,20 @@ impl fmt::Debug for CheckSpec {
         let mut displayed = self.to_json();
         redact_document(&mut displayed);
         fmt::Display::fmt(&displayed, f)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_cached_encoding_is_the_stored_format_and_follows_the_document() {
+        let mut check = CheckSpec::new("tcp", &json!({}), RunsOn::Anywhere);
+        for document in [json!({"address": "é:1"}), json!({"address": "b:1", "later": true})] {
+            check.set_document(&document);
+            let expected = postcard::to_stdvec(&StoredCheck::from(check.clone()));
+            assert_eq!(postcard::to_stdvec(&check), expected);
+        }
     }
 }

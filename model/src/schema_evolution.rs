@@ -16,6 +16,8 @@ use serde::{
 
 /// Maximum number of missing bytes. No version adds more, and this bounds the effect of a corrupted length.
 const MAX_MISSING_BYTES: usize = 256;
+/// Enough for most declarations and rows, so that their block is allocated once.
+const USUAL_BLOCK_BYTES: usize = 512;
 
 /// Decodes a value whose last fields may be missing, and ignores trailing bytes.
 ///
@@ -79,7 +81,8 @@ pub fn serialize<T: Serialize, S: Serializer>(value: &T, serializer: S) -> Resul
     if serializer.is_human_readable() {
         return value.serialize(serializer);
     }
-    let block = postcard::to_stdvec(value).map_err(serde::ser::Error::custom)?;
+    let block = postcard::to_extend(value, Vec::with_capacity(USUAL_BLOCK_BYTES))
+        .map_err(serde::ser::Error::custom)?;
     serializer.serialize_bytes(&block)
 }
 

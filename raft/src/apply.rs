@@ -50,17 +50,9 @@ use crate::{
 };
 pub(crate) use context::Context;
 
-/// Returns true if the next entry runs retention first, has late results or may remove resources. `view` must then
-/// contain everything applied so far, so that every replica changes the same records.
-pub(crate) fn reads_the_store(state: &State, next: Option<&Proposal>) -> bool {
-    let reads = |envelope: &Envelope| {
-        matches!(envelope.command, Command::Backfill(_))
-            || uptime_archive::may_remove(&envelope.command)
-    };
-    retention::is_due(state) || next.is_some_and(|next| next.envelopes.iter().any(reads))
-}
-
-/// Applies one entry and adds its store writes to `batch`.
+/// Applies one entry and adds its store writes to `batch`, except those of [`State::encode_dirty`].
+///
+/// `view` must show all earlier entries, so that every replica changes the same records.
 pub(crate) fn apply(
     state: &mut State,
     view: &dyn View,

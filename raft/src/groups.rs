@@ -204,14 +204,16 @@ impl Groups {
         }
         let (workers, watermark_state) = (self.workers.clone(), self.watermark_writer.clone());
         let disk_monitor = self.disk_monitor.clone();
-        let disk = Arc::clone(&self.meta().replica.disk);
+        let disk = Arc::clone(self.meta().replica.store.disk());
+        let replicas: Vec<_> = self.all.iter().map(|group| Arc::clone(&group.replica)).collect();
         let applier = workers.applier.clone();
         let closed = applier.run_blocking(move || {
             disk_monitor.close();
             workers.close();
             watermark_state.close();
             // Otherwise the next start would replay the log.
-            if let Err(error) = disk.flush_applied() {
+            let written = replicas.iter().try_for_each(|replica| replica.write_back().map(drop));
+if let Err(error) = written.and(disk.flush_applied()) {
                 warn!(%error, "the state could not be flushed to disk: the next start takes longer");
             }
         });

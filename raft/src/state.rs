@@ -1,11 +1,12 @@
 //! A group's replicated state, held in memory.
 //!
-//! Invariant: memory and store agree after every batch. Indexes and timers are derived from the rows and rebuilt on
-//! load.
+//! Invariant: memory and store agree after every write-back. Indexes and timers are derived from the rows and rebuilt
+//! on load.
 
 mod audit;
 mod change;
 mod clock;
+mod dirty;
 mod filter;
 mod index;
 mod journal;
@@ -61,7 +62,7 @@ pub(crate) use timeline::{TimelineReader, ledger};
 pub(crate) use timers::{TimerKey, Timers};
 pub(crate) use versions::IMPOSSIBLE_VERSION;
 
-/// A group's time, term, counters and retention floors: one small record that every batch rewrites.
+/// A group's time, term, counters and retention floors: one small record that every entry changes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Head {
     /// The cluster, or `None` until the group is bootstrapped.
@@ -230,10 +231,12 @@ pub(crate) struct State {
     /// The last applied log index, which the in-memory state matches exactly.
     pub(crate) applied: u64,
     pub(crate) resources: BTreeMap<ResourceId, Arc<Resource>>,
+    pub(crate) dirty: dirty::Dirty,
     pub(crate) index: Index,
     pub(crate) latest: LatestChanges,
     /// The position of the last change record, which may have expired.
     pub(crate) last_record: Position,
+    pub(crate) recent: change::RecentChanges,
     pub(crate) timers: Timers,
     pub(crate) maintenance: BTreeMap<String, ShardMaintenance>,
     pub(crate) sinks: BTreeMap<String, SinkCursor>,

@@ -13,3 +13,4 @@ pub(crate) mod sync;
 pub(crate) mod types;
 pub(crate) mod watermark;
 pub(crate) mod watermark_writer;
+pub(crate) mod write_buffer;

@@ -64,7 +64,7 @@ async fn feed(app: &App, seen: &[(ResourceSpec, SourceObservation)]) {
     for shard in app.shards.shard_ids() {
         let here = seen.iter().filter(|(spec, _)| app.shards.shard_of(&spec.id) == shard);
         let found = |(spec, source_observation): &(ResourceSpec, SourceObservation)| {
-            SourceUpdate::Declared(Box::new(spec.clone()), source_observation.clone())
+            SourceUpdate::Declared(spec.clone().into(), source_observation.clone())
         };
         for (number, updates) in [(0, Vec::new()), (1, here.map(found).collect())] {
             let source = source.clone();

@@ -35,6 +35,10 @@ impl Health {
 
     /// Returns the message of the last result without its subjects.
     pub(super) fn message(&self, policy: &Policy) -> String {
+        // Only a metric with a threshold has a subject.
+        if policy.thresholds.is_empty() {
+            return self.streak.reason().to_owned();
+        }
         let parts = self.streak.reason().split(SEPARATOR);
         let parts = parts.filter(|part| self.parse_subject(policy, part).is_none());
         parts.collect::<Vec<_>>().join(SEPARATOR)

@@ -148,15 +148,15 @@ impl From<CheckSpec> for StoredCheck {
 impl StoredCheck {
     /// Returns the legacy format if it can represent the check exactly.
     fn field_by_field(check: &CheckSpec) -> Option<Self> {
-        let document = check.document();
+        let document = || check.document();
         let stored_check = match check.kind() {
-            "host" => Self::Host(fields(document)?),
-            "http" => Self::Http(Box::new(HttpCheck::of(&document)?)),
-            "tcp" => Self::Tcp(fields(document)?),
-            "icmp" => Self::Icmp(IcmpCheck::of(&document)?),
-            "dns" => Self::Dns(DnsCheck::of(document)?),
-            "tls" => Self::Tls(TlsCheck::of(&document)?),
-            "push" => Self::Push(fields(document)?),
+            "host" => Self::Host(fields(document())?),
+            "http" => Self::Http(Box::new(HttpCheck::of(&document())?)),
+            "tcp" => Self::Tcp(fields(document())?),
+            "icmp" => Self::Icmp(IcmpCheck::of(&document())?),
+            "dns" => Self::Dns(DnsCheck::of(document())?),
+            "tls" => Self::Tls(TlsCheck::of(&document())?),
+            "push" => Self::Push(fields(document())?),
             _ => return None,
         };
         (CheckSpec::from(stored_check.clone()) == *check).then_some(stored_check)

@@ -49,13 +49,12 @@ pub(super) fn adopt(
     if !context.state.is_possible_version(version) {
         return Reply::Rejected(Rejection::NotStaged(version));
     }
-    let mut wanted: BTreeMap<ResourceId, ResourceSpec> = BTreeMap::new();
-    for part in parts {
-        let Some(specs) = context.state.staged.get(&(version, part)) else {
-            return Reply::Rejected(Rejection::NotStaged(version));
-        };
-        wanted.extend(specs.iter().map(|spec| (spec.id.clone(), spec.clone())));
+    if !parts.clone().all(|part| context.state.staged.contains_key(&(version, part))) {
+        return Reply::Rejected(Rejection::NotStaged(version));
     }
+    let specs = parts.filter_map(|part| context.state.staged.remove(&(version, part))).flatten();
+    let mut wanted = BTreeMap::new();
+    wanted.extend(specs.map(|spec| (spec.id.clone(), spec)));
     context.state.head.config_version = version;
     remove_absent(context, &wanted);
     for (_, spec) in wanted {

@@ -31,4 +31,5 @@ pub(super) fn record(
     };
     let size = context.put(context.keys.position(Kind::Change, position), &record);
     context.state.head.change_bytes += size as u64;
+    context.state.recent.push(position, record);
 }

@@ -1,6 +1,6 @@
 //! The context in which one entry is applied: state, write batch and log position.
 
-use std::{collections::BTreeSet, io, sync::Arc};
+use std::{io, sync::Arc};
 
 use model::{
     Millis, Resource, ResourceId, Revision, ShardId, ShardTime, Term, WallTime, cursor::Position,
@@ -20,7 +20,7 @@ use crate::{
     },
 };
 
-/// Context of the entry being applied. Changed rows are written once, when the entry finishes.
+/// Context of the entry being applied. Rows and the head change only in memory; see [`State::encode_dirty`].
 pub(crate) struct Context<'a> {
     pub(crate) state: &'a mut State,
     pub(crate) view: &'a dyn View,
@@ -29,7 +29,6 @@ pub(crate) struct Context<'a> {
     pub(crate) term: Term,
     pub(crate) revision: Revision,
     position: u32,
-    dirty: BTreeSet<ResourceId>,
     /// The journal entry that this log entry produces for the TSDB.
     pub(super) journal: JournalEntry,
     /// Measurement time of the next updated row's metrics, if they are new.
@@ -46,7 +45,7 @@ impl<'a> Context<'a> {
         batch: &'a mut Batch,
         (term, revision): (Term, Revision),
     ) -> Self {
-        let (dirty, journal) = Default::default();
+        state.dirty.begin_entry(revision);
         Self {
             state,
             view,
@@ -55,8 +54,7 @@ impl<'a> Context<'a> {
             term,
             revision,
             position: 0,
-            dirty,
-            journal,
+            journal: JournalEntry::default(),
             measured: None,
             removed: Vec::new(),
         }
@@ -131,13 +129,12 @@ impl<'a> Context<'a> {
         self.batch.delete_range(Space::State, from, to);
     }
 
-    /// Stores a resource's spec. Its mutable state is written when the entry finishes.
+    /// Stores a resource's spec. The caller must also update its row.
     pub(crate) fn put_spec(&mut self, resource: &Resource) {
         let key = self.keys.resource(Kind::Spec, resource.id());
         let stored =
-            StoredSpec { spec: (*resource.spec).clone(), identity: resource.identity.clone() };
+            StoredSpec { spec: Arc::clone(&resource.spec), identity: resource.identity.clone() };
         self.put(key, &stored);
-        self.dirty.insert(resource.id().clone());
     }
 
     /// Replaces the row of a resource. Watchers get the latest row (SEMANTICS 13).
@@ -154,7 +151,7 @@ impl<'a> Context<'a> {
         let row = Arc::new(resource);
         let before = self.state.resources.insert(id.clone(), Arc::clone(&row));
         journal::record_change(self, before.as_deref(), Some(&row));
-        self.dirty.insert(id);
+        self.state.dirty.mark(&id, before.as_deref());
         row
     }
 
@@ -162,8 +159,8 @@ impl<'a> Context<'a> {
     pub(super) fn rewrite(&mut self, resource: Resource) {
         let id = resource.id().clone();
         self.set_timers(&resource);
-        self.state.resources.insert(id.clone(), Arc::new(resource));
-        self.dirty.insert(id);
+        let before = self.state.resources.insert(id.clone(), Arc::new(resource));
+        self.state.dirty.mark(&id, before.as_deref());
     }
 
     fn set_timers(&mut self, resource: &Resource) {
@@ -196,7 +193,6 @@ impl<'a> Context<'a> {
         self.state.timers.set_stale(id, None);
         self.state.timers.set_escalation(id, None);
         self.set_suppression(id, None);
-        self.dirty.remove(id);
         self.state.latest.remove(last_change_position(&resource));
         self.delete(self.keys.resource(Kind::Spec, id));
         self.delete(self.keys.resource(Kind::State, id));
@@ -222,18 +218,11 @@ impl<'a> Context<'a> {
         self.batch.put(Space::State, key, stored);
     }
 
-    /// Writes the entry's in-memory changes to the batch.
+    /// Ends the entry, and expires stored replies.
     pub(super) fn finish(mut self) {
         while let Some(id) = self.state.requests.expire(self.state.head.time) {
             self.delete(self.keys.text(Kind::Request, &id));
         }
-        for id in std::mem::take(&mut self.dirty) {
-            if let Some(resource) = self.state.resources.get(&id).cloned() {
-                self.put(self.keys.resource(Kind::State, &id), &resource.state);
-            }
-        }
-        let head = encode(&self.keys.single(Kind::Head), &self.state.head);
-        self.batch.put(Space::State, self.keys.single(Kind::Head), head);
     }
 }
 

@@ -3,6 +3,8 @@
 //! If nothing has changed, a source sends only a heartbeat. The faults of its resources continue to age, and a row is
 //! written only when a fault escalates.
 
+use std::sync::Arc;
+
 use model::{
     Owner, Resource, ResourceId, ResourceSpec, ShardTime, health::Input,
     observation::SourceObservation, spec::FEED_TIMEOUT,
@@ -18,24 +20,27 @@ use crate::{
 
 pub(super) fn apply(context: &mut Context<'_>, batch: &SourceBatch) -> Reply {
     let SourceBatch { source, epoch, number, updates, feeds } = batch;
-    let known = context.state.sources.get(source).cloned().unwrap_or_default();
+    let known = context.state.sources.get(source);
+    let known_epoch = known.map_or(0, |known| known.epoch);
+    let known_number = known.map_or(0, |known| known.number);
     let begins = *number == 0;
     // No log grows this long. Accepting such an epoch from a faulty node would reject all later ones.
     let is_possible = *epoch < IMPOSSIBLE_VERSION;
-    if !is_possible || *epoch < known.epoch || (*epoch > known.epoch && !begins) {
+    if !is_possible || *epoch < known_epoch || (*epoch > known_epoch && !begins) {
         return Reply::Rejected(Rejection::SourceReplaced);
     }
     let mut skipped = Vec::new();
-    let is_repeat = *epoch == known.epoch && *number <= known.number;
-    if begins && !is_repeat {
-        store_source(context, source, SourceRecord { epoch: *epoch, number: 0, ..known });
-    } else if !is_repeat {
-        for source_update in updates {
-            skipped.extend(apply_update(context, source, source_update));
-        }
-        let mut record = SourceRecord { number: *number, ..known };
-        for sight in feeds {
-            apply_feed_status(context, source, &mut record, sight);
+    let is_repeat = *epoch == known_epoch && *number <= known_number;
+    if !is_repeat {
+        let known = context.state.sources.remove(source).unwrap_or_default();
+        let mut record = SourceRecord { epoch: *epoch, number: *number, ..known };
+        if !begins {
+            for source_update in updates {
+                skipped.extend(apply_update(context, source, source_update));
+            }
+            for sight in feeds {
+                apply_feed_status(context, source, &mut record, sight);
+            }
         }
         store_source(context, source, record);
     }
@@ -57,10 +62,6 @@ pub(super) fn drop_source(context: &mut Context<'_>, source: &ResourceId) -> Rep
 }
 
 fn store_source(context: &mut Context<'_>, source: &ResourceId, record: SourceRecord) {
-    for (name, feed) in &record.feeds {
-        let at = context.state.feed_deadline(feed);
-        context.state.timers.set_feed(source, name, at);
-    }
     context.put(context.keys.text(Kind::Source, source.as_str()), &record);
     context.state.sources.insert(source.clone(), record);
 }
@@ -72,7 +73,8 @@ fn apply_update(
     source_update: &SourceUpdate,
 ) -> Option<ResourceId> {
     let id = match source_update {
-        SourceUpdate::Declared(spec, _) | SourceUpdate::Checked(spec) => &spec.id,
+        SourceUpdate::Declared(spec, _) => &spec.id,
+        SourceUpdate::Checked(spec) => &spec.id,
         SourceUpdate::Seen(id, _) | SourceUpdate::Gone(id) => id,
     };
     let present = context.resource(id).cloned();
@@ -105,12 +107,12 @@ fn apply_update(
 fn declare(
     context: &mut Context<'_>,
     source: &ResourceId,
-    spec: &ResourceSpec,
+    spec: &Arc<ResourceSpec>,
     source_observation: SourceObservation,
 ) {
     let owner = Owner::Source(source.as_str().to_owned());
     let seen = Input::Seen(source_observation.clone());
-    let (outcome, row) = register::declare_as(context, spec.clone(), owner, |health, now| {
+    let (outcome, row) = register::declare_as(context, Arc::clone(spec), owner, |health, now| {
         let mut judged = health.clone();
         judged.observe(&spec.policy, now, &seen);
         if judged.status() == model::HealthStatus::Healthy {
@@ -147,6 +149,8 @@ fn apply_feed_status(
         None => escalate_due_faults(context, source, &sight.feed),
     }
     let feed = FeedRecord { reported_at: context.now(), failing: sight.error.is_some() };
+    let deadline = context.state.feed_deadline(&feed);
+    context.state.timers.set_feed(source, &sight.feed, deadline);
     record.feeds.insert(sight.feed.clone(), feed);
 }
 

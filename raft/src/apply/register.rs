@@ -11,7 +11,7 @@ use model::{
     event::EventKind,
     health::{Input, PUSH_RULES},
     resource::{Identity, ResourceState},
-    schedule::Epoch,
+    schedule::{COALESCING_RULES, Epoch},
     slots::Ledger,
 };
 
@@ -66,18 +66,18 @@ pub(super) fn declare(
     spec: ResourceSpec,
     owner: Owner,
 ) -> (Option<DeclareOutcome>, Arc<Resource>) {
-    declare_as(context, spec, owner, |_, _| {})
+    declare_as(context, Arc::new(spec), owner, |_, _| {})
 }
 
 /// Like `declare`, but `judge` sets a new resource's health before its first event.
 pub(super) fn declare_as(
     context: &mut Context<'_>,
-    spec: ResourceSpec,
+    spec: Arc<ResourceSpec>,
     owner: Owner,
     judge: impl FnOnce(&mut Health, ShardTime),
 ) -> (Option<DeclareOutcome>, Arc<Resource>) {
     match context.resource(&spec.id).cloned() {
-        Some(present) if *present.spec == spec && present.identity.owner == owner => {
+        Some(present) if present.spec == spec && present.identity.owner == owner => {
             (Some(DeclareOutcome::Unchanged), present)
         }
         Some(present) => {
@@ -95,7 +95,7 @@ pub(super) fn declare_as(
     }
 }
 
-fn fresh(context: &mut Context<'_>, spec: ResourceSpec, owner: Owner) -> Resource {
+fn fresh(context: &mut Context<'_>, spec: Arc<ResourceSpec>, owner: Owner) -> Resource {
     let position = context.next_position();
     let epoch = new_epoch(context, 0, &spec);
     let (now, wall) = (context.now(), context.wall());
@@ -122,7 +122,7 @@ fn fresh(context: &mut Context<'_>, spec: ResourceSpec, owner: Owner) -> Resourc
             diagnosis: None,
             job: None,
         },
-        spec: Arc::new(spec),
+        spec,
     }
 }
 
@@ -139,7 +139,7 @@ fn create(context: &mut Context<'_>, mut resource: Resource) -> Arc<Resource> {
 fn replace(
     context: &mut Context<'_>,
     mut resource: Resource,
-    spec: ResourceSpec,
+    spec: Arc<ResourceSpec>,
     owner: Owner,
 ) -> Arc<Resource> {
     let previous = FilterFields::of(&resource);
@@ -152,7 +152,7 @@ fn replace(
     let timing =
         |spec: &ResourceSpec| spec.check.heartbeat().map(|it| (it.period, it.calendar.clone()));
     let is_rescheduled = timing(&resource.spec) != timing(&spec);
-    resource.spec = Arc::new(spec);
+    resource.spec = spec;
     if is_rescheduled {
         job::restart(context, &mut resource);
     }
@@ -178,6 +178,9 @@ fn new_epoch(context: &Context<'_>, number: u32, spec: &ResourceSpec) -> Epoch {
     // a report as missed that is not due yet.
     if spec.check.ttl().is_some() && context.rules() >= PUSH_RULES {
         epoch.phase.0 %= 10_000;
+    }
+    if spec.check.is_probed() && context.rules() >= COALESCING_RULES {
+        epoch = epoch.coalesced(context.keys.group(), context.state.resources.len() as u64);
     }
     epoch
 }

@@ -67,8 +67,14 @@ fn trim_outbox(context: &mut Context<'_>) -> std::io::Result<()> {
 }
 
 fn trim_changes(context: &mut Context<'_>) -> std::io::Result<()> {
-    let (from, to) = context.keys.all(Kind::Change);
     let (horizon, mut bytes) = (context.horizon(CHANGE_RETENTION), context.state.head.change_bytes);
+    let floor = context.state.head.change_floor;
+    if context.state.last_record <= floor || horizon.is_none() && bytes <= MAX_CHANGE_BYTES {
+        return Ok(());
+    }
+    // Before the floor there are only tombstones, which a scan would have to step over.
+    let from = context.keys.position(Kind::Change, floor);
+    let (_, to) = context.keys.all(Kind::Change);
     let (mut expired, mut problem) = (Vec::new(), None);
     context.view.scan(Space::State, &from, &to, &mut |key, value| {
         let record: ChangeRecord = match decode(key, value) {

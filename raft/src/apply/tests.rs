@@ -19,6 +19,7 @@ mod replay;
 mod restart_lock;
 mod rules;
 mod sinks;
+mod write_back;
 
 use model::{
     HealthStatus, Millis, Miss, Outcome, Sequence, ShardTime,

@@ -11,7 +11,6 @@ use model::{
 
 use super::{Context, retention::MAX_DELETES_PER_PASS, uptime::retention};
 use crate::{
-    command::{AuditedAction, Command},
     state::{REMOVED_KINDS, TimelineReader, YEARLY_UPTIME_RULES},
     store::disk::Space,
 };
@@ -22,19 +21,6 @@ const MAX_BYTES: u64 = 32 << 20;
 const MAX_MARKS: usize = 10_000;
 /// Number of latest outages whose reason is retained.
 const MAX_REASONS: usize = 100;
-
-/// Returns true if a command can remove resources.
-pub(super) fn may_remove(command: &Command) -> bool {
-    match command {
-        Command::Audited(audited) => matches!(audited.action, AuditedAction::Remove(_)),
-        Command::Feed(batch) => !batch.updates.is_empty(),
-        Command::Remove(_)
-        | Command::DropSource(_)
-        | Command::AdoptConfig { .. }
-        | Command::ApplyConfig(_) => true,
-        _ => false,
-    }
-}
 
 /// Archives the resources that the entry removed. The view still shows their records as they were before the entry.
 pub(super) fn store_removed(context: &mut Context<'_>) -> io::Result<()> {

@@ -1,5 +1,7 @@
 //! The updates that a discovery source writes to the shards, including shards led by other nodes (SEMANTICS 20).
 
+use std::sync::Arc;
+
 use model::{ResourceId, ResourceSpec, observation::SourceObservation};
 use serde::{Deserialize, Serialize};
 
@@ -21,8 +23,8 @@ pub struct SourceBatch {
 /// A source's update for one resource.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum SourceUpdate {
-    /// A new or changed resource, with its observed state.
-    Declared(Box<ResourceSpec>, SourceObservation),
+    /// A new or changed resource, with its observed state. The log and the row share the declaration.
+    Declared(Arc<ResourceSpec>, SourceObservation),
     /// The observed state of an existing resource.
     Seen(ResourceId, SourceObservation),
     /// The resource no longer exists.

@@ -1,7 +1,9 @@
 //! A group's openraft state machine: applies entries, and builds and installs snapshots.
 //!
-//! Invariant: an entry's rows, events, indexes and applied id are written in one batch. Memory and store change under
-//! one lock, so readers never see in-memory state that is not in the store.
+//! Invariants:
+//! - The disk has the exact state of one entry: rows, events, indexes and applied id are written back in one batch.
+//! - The log is purged only up to that entry, so it can always recreate the later ones.
+//! - Memory and write buffer change under one lock, so readers never see a row without its records.
 
 use std::{
     io,
@@ -17,7 +19,7 @@ use openraft::{
     EntryPayload, RaftSnapshotBuilder,
     storage::{ApplyResponder, EntryResponder, RaftStateMachine},
 };
-use parking_lot::{Mutex, RwLock};
+use parking_lot::{Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use tokio::sync::watch;
 
 use super::{applier::Applier, peer::OutgoingSnapshots};
@@ -35,40 +37,56 @@ use crate::{
             AppliedState, Entry, LogId, Members, Replies, SnapshotMeta, StoredLogId,
             StoredMembershipOf, TypeConfig, read_applied,
         },
+        write_buffer::WriteBuffer,
     },
 };
 
-/// Maximum number of entries applied under one lock and written in one batch.
+/// Maximum number of entries applied under one lock.
 const CHUNK: usize = 64;
 
 /// A group's state, shared between readers and the state machine.
 pub(crate) struct Replica {
     pub(crate) keys: Keys,
-    pub(crate) disk: Arc<dyn Disk>,
+    pub(crate) store: WriteBuffer,
     pub(crate) state: RwLock<State>,
-    /// The applied id and membership as stored. Lock it after `state`.
-    stored: Mutex<AppliedState>,
+    /// Lock it after `state`.
+    progress: Mutex<Progress>,
     applied: watch::Sender<Revision>,
     pub(crate) outgoing_snapshots: OutgoingSnapshots,
     fatal: Fatal,
+}
+
+struct Progress {
+    /// The applied id and membership of the state in memory.
+    applied: AppliedState,
+    memory: Memory,
+}
+
+/// The state in memory, compared with that on disk.
+#[derive(Clone, Copy)]
+enum Memory {
+    Written,
+    Ahead,
+    /// A change has begun. If an error or a panic interrupts it, the state must never reach the disk.
+    Incomplete,
 }
 
 impl Replica {
     /// Loads a group, verifying every record.
     pub(crate) fn load(group: u64, disk: Arc<dyn Disk>, fatal: Fatal) -> io::Result<Arc<Self>> {
         let keys = Keys::new(group);
-        let (state, stored) = {
+        let (state, applied) = {
             let view = disk.view();
             state::verify(view.as_ref(), keys)?;
-            (load(view.as_ref(), keys)?, Mutex::new(read_applied(view.as_ref(), keys)?))
+            (load(view.as_ref(), keys)?, read_applied(view.as_ref(), keys)?)
         };
         let (applied_state, _) = watch::channel(Revision(state.applied));
         let (state, outgoing_snapshots) = (RwLock::new(state), OutgoingSnapshots::default());
         Ok(Arc::new(Self {
             keys,
-            disk,
+            store: WriteBuffer::new(keys, disk),
             state,
-            stored,
+            progress: Mutex::new(Progress { applied, memory: Memory::Written }),
             applied: applied_state,
             outgoing_snapshots,
             fatal,
@@ -86,12 +104,12 @@ impl Replica {
 
     /// Returns the id of the last applied entry.
     pub(crate) fn last(&self) -> Option<StoredLogId> {
-        self.stored.lock().last
+        self.progress.lock().applied.last
     }
 
     /// Returns the membership as of the last applied entry.
     pub(crate) fn members(&self) -> Members {
-        self.stored.lock().members.clone()
+        self.progress.lock().applied.members.clone()
     }
 
     /// Runs work that must not fail. After an error the replica cannot be trusted, so the process exits.
@@ -102,34 +120,53 @@ impl Replica {
         })
     }
 
-    fn apply_chunk(&self, entries: Vec<Entry>) -> io::Result<Vec<Replies>> {
+    pub(crate) fn apply_chunk(&self, entries: Vec<Entry>) -> io::Result<Vec<Replies>> {
         let mut state = self.state.write();
-        let mut applied_state = self.stored.lock();
-        let (mut batch, mut replies) = (Batch::default(), Vec::with_capacity(entries.len()));
+        let mut progress = self.progress.lock();
+        let mut replies = Vec::with_capacity(entries.len());
         for entry in entries {
-            let proposal = match &entry.payload {
-                EntryPayload::Normal(proposal) => Some(proposal),
-                EntryPayload::Blank | EntryPayload::Membership(_) => None,
-            };
-            if apply::reads_the_store(&state, proposal) {
-                self.commit(&mut batch, &applied_state)?;
+            progress.memory = Memory::Incomplete;
+            progress.applied.last = Some(entry.log_id.into());
+            let mut batch = Batch::default();
+            replies.push(self.apply_one(&mut state, &mut batch, &mut progress.applied, &entry)?);
+            self.store.write(batch)?;
+            progress.memory = Memory::Ahead;
+            if self.store.is_full() || state.is_write_back_due() {
+                self.write_back_locked(&mut state, &mut progress)?;
             }
-            applied_state.last = Some(entry.log_id.into());
-            replies.push(self.apply_one(&mut state, &mut batch, &mut applied_state, &entry)?);
         }
-        self.commit(&mut batch, &applied_state)?;
-        state.applied = applied_state.last.map_or(0, |id| id.index);
+        // `meta` has no rows to save writes of, and the TSDB reads and deletes its keyframes on disk.
+        if self.keys.group() == 0 {
+            self.write_back_locked(&mut state, &mut progress)?;
+        }
+        state.applied = progress.applied.last.map_or(0, |id| id.index);
         self.applied.send_replace(Revision(state.applied));
         Ok(replies)
     }
 
-    /// Writes the changes so far, together with the applied id.
-    fn commit(&self, batch: &mut Batch, applied_state: &AppliedState) -> io::Result<()> {
+    /// Brings the disk up to date. It equals the returned state until the guard is dropped.
+    pub(crate) fn write_back(&self) -> io::Result<RwLockReadGuard<'_, State>> {
+        let mut state = self.state.write();
+        self.write_back_locked(&mut state, &mut self.progress.lock())?;
+        Ok(RwLockWriteGuard::downgrade(state))
+    }
+
+    fn write_back_locked(&self, state: &mut State, progress: &mut Progress) -> io::Result<()> {
+        match progress.memory {
+            Memory::Written => return Ok(()),
+            Memory::Incomplete => return Err(io::Error::other("an entry was only partly applied")),
+            Memory::Ahead => {}
+        }
         let key = self.keys.single(Kind::Applied);
-        let value = encode(&key, applied_state);
+        let value = encode(&key, &progress.applied);
+        let mut batch = Batch::default();
         batch.put(Space::State, key, value);
+        state.encode_dirty(self.keys, &mut batch);
         // No sync is needed: the entries stay in the log until this write is durable.
-        self.disk.write_applied(&std::mem::take(batch))
+        self.store.write_back(batch)?;
+        state.dirty.clear();
+        progress.memory = Memory::Written;
+        Ok(())
     }
 
     fn apply_one(
@@ -149,7 +186,7 @@ impl Replica {
             }
             EntryPayload::Normal(proposal) => {
                 let at = (Term(term), Revision(index));
-                apply::apply(state, self.disk.as_ref(), self.keys, batch, at, proposal).map(Replies)
+                apply::apply(state, &self.store, self.keys, batch, at, proposal).map(Replies)
             }
         }
     }
@@ -162,22 +199,24 @@ impl Replica {
         let value = encode(&key, &applied_state);
         batch.put(Space::State, key, value);
         let mut state = self.state.write();
+        // Nothing of the old state may remain in the buffer.
+        self.write_back_locked(&mut state, &mut self.progress.lock())?;
         let journal_enabled = state.journal_enabled;
         if journal_enabled {
             // Flush the journal first, because log replay could not recreate it after a crash.
-            self.disk.flush_applied()?;
+            self.store.disk().flush_applied()?;
             self.note_gap(
                 &mut batch,
                 state.head.wall,
                 (state.applied, applied_state.last.map_or(0, |id| id.index)),
             )?;
         }
-        self.disk.write(&batch)?;
+        self.store.disk().write(&batch)?;
         // A snapshot replaces purged entries, so it must be as durable as they were.
-        self.disk.sync()?;
-        *state = load(self.disk.view().as_ref(), self.keys)?;
+        self.store.disk().sync()?;
+        *state = load(self.store.disk().view().as_ref(), self.keys)?;
         state.journal_enabled = journal_enabled;
-        *self.stored.lock() = applied_state;
+        self.progress.lock().applied = applied_state;
         self.applied.send_replace(Revision(state.applied));
         Ok(())
     }
@@ -185,8 +224,12 @@ impl Replica {
     /// Records a gap in the journal. A snapshot contains no samples, so the TSDB must fetch them from a peer.
     fn note_gap(&self, batch: &mut Batch, wall: WallTime, hole: (u64, u64)) -> io::Result<()> {
         let key = Keys::gap(self.keys.group());
-        let previous: Option<Gap> =
-            self.disk.get(Space::State, &key)?.map(|bytes| decode(&key, &bytes)).transpose()?;
+        let previous: Option<Gap> = self
+            .store
+            .disk()
+            .get(Space::State, &key)?
+            .map(|bytes| decode(&key, &bytes))
+            .transpose()?;
         let mut gap = previous.unwrap_or_default();
         gap.widen(hole, wall);
         let value = encode(&key, &gap);
@@ -260,7 +303,7 @@ impl RaftStateMachine<TypeConfig> for Machine {
     type SnapshotBuilder = Self;
 
     async fn applied_state(&mut self) -> io::Result<(Option<LogId>, StoredMembershipOf)> {
-        let applied_state = read_applied(self.replica.disk.as_ref(), self.replica.keys)?;
+        let applied_state = self.replica.progress.lock().applied.clone();
         Ok((applied_state.last.map(Into::into), applied_state.membership()))
     }
 
@@ -310,14 +353,15 @@ impl RaftStateMachine<TypeConfig> for Machine {
     }
 
     async fn get_current_snapshot(&mut self) -> io::Result<Option<snapshot::Snapshot>> {
-        // Snapshots are not cached: the store itself is the latest snapshot.
-        let applied_state = read_applied(self.replica.disk.as_ref(), self.replica.keys)?;
-        if applied_state.last.is_none() {
+        if self.starting.0.load(Ordering::SeqCst) {
+            // This permits a purge, so it must not include entries that were only replayed in memory.
+            let written = read_applied(self.replica.store.disk().as_ref(), self.replica.keys)?;
+            return Ok(written.last.map(|_| snapshot::metadata_only(&written)));
+        }
+        if self.replica.last().is_none() {
             return Ok(None);
         }
-        if self.starting.0.load(Ordering::SeqCst) {
-            return Ok(Some(snapshot::metadata_only(&applied_state)));
-        }
+        // Snapshots are not cached: the store itself is the latest snapshot.
         self.pack().await.map(Some)
     }
 }
@@ -328,7 +372,12 @@ impl RaftSnapshotBuilder<TypeConfig> for Machine {
     /// Returns metadata only. openraft (0.10.0-alpha.37) uses it just to decide which entries to purge; the data is
     /// serialised on demand.
     async fn build_snapshot(&mut self) -> io::Result<snapshot::Snapshot> {
-        let applied_state = read_applied(self.replica.disk.as_ref(), self.replica.keys)?;
+        let replica = Arc::clone(&self.replica);
+        let write_back = |replica: &Replica| {
+            let _state = replica.write_back()?;
+            read_applied(replica.store.disk().as_ref(), replica.keys)
+        };
+        let applied_state = self.applier.run(move || replica.or_fatal(write_back)).await??;
         Ok(snapshot::metadata_only(&applied_state))
     }
 }
@@ -338,8 +387,8 @@ impl Machine {
         self.blocking(|replica| {
             let view = {
                 // The lock waits until a snapshot that is being installed is durable.
-                let _state = replica.state.read();
-                replica.disk.view()
+                let _state = replica.write_back()?;
+                replica.store.disk().view()
             };
             snapshot::build(view.as_ref(), replica.keys)
         })

@@ -39,7 +39,7 @@ pub struct JournalPage {
 
 impl Groups {
     fn disk(&self) -> &Arc<dyn Disk> {
-        &self.meta().replica.disk
+        self.meta().replica.store.disk()
     }
 
     pub(crate) fn supports_samples(&self) -> bool {

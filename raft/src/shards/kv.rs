@@ -19,7 +19,11 @@ use crate::{
     command::{Command, KvChange, KvSwap, Reply},
     group::Role,
     state::{ALERTING_RULES, KvValue},
-    store::{disk::Space, keys::Kind, record::decode},
+    store::{
+        disk::{Space, View},
+        keys::Kind,
+        record::decode,
+    },
 };
 
 /// First rules version that supports [`Command::SwapKv`] and [`Command::SetFencedMaintenance`].
@@ -133,7 +137,7 @@ impl Shards {
             [keys.start, keys.end].map(|key| replica.keys.text(Kind::ArchivedRecord, key));
         let prefix_bytes = replica.keys.single(Kind::ArchivedRecord).len();
         let mut outcome = Ok(());
-        replica.disk.scan(
+        replica.store.scan(
             Space::State,
             &from,
             &to,

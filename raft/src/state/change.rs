@@ -1,8 +1,8 @@
 //! The stored form of the changes that watches never coalesce (SEMANTICS 13).
 
-use std::sync::Arc;
+use std::{collections::VecDeque, sync::Arc};
 
-use model::{HealthStatus, Resource, ShardTime, Term};
+use model::{HealthStatus, Resource, ShardTime, Term, cursor::Position};
 use serde::{Deserialize, Serialize};
 
 use super::FilterFields;
@@ -34,4 +34,29 @@ pub(crate) struct ChangeRecord {
 
 impl Record for ChangeRecord {
     const VERSION: u8 = 3;
+}
+
+/// A cache of the last change records, without a hole. Several tasks read each record right after it is written.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct RecentChanges(VecDeque<(Position, ChangeRecord)>);
+
+impl RecentChanges {
+    /// The changes of 200 ms, at 5,000 per second in 16 shards.
+    const CAPACITY: usize = 64;
+
+    pub(crate) fn push(&mut self, position: Position, record: ChangeRecord) {
+        if self.0.len() == Self::CAPACITY {
+            self.0.pop_front();
+        }
+        self.0.push_back((position, record));
+    }
+
+    /// Returns the records after a position, or `None` if some of them may not be cached.
+    pub(crate) fn after(
+        &self,
+        position: Position,
+    ) -> Option<impl Iterator<Item = &(Position, ChangeRecord)>> {
+        let earlier = self.0.partition_point(|(at, _)| *at <= position);
+        (earlier > 0).then(|| self.0.range(earlier..))
+    }
 }

@@ -1,6 +1,10 @@
 //! Secondary indexes over the rows, rebuilt on load and updated with every change.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    cmp::Ordering,
+    collections::{BTreeMap, BTreeSet},
+    ops::{Bound, RangeBounds},
+};
 
 use model::{HealthStatus, Resource, ResourceId};
 
@@ -20,16 +24,42 @@ enum Property {
     Parent(ResourceId),
 }
 
+/// A sorted set that is never empty. Many label values and parents have one id, for which a tree takes 200 bytes.
+#[derive(Debug, Clone)]
+pub(crate) struct Ids {
+    first: ResourceId,
+    rest: BTreeSet<ResourceId>,
+}
+
+impl Ids {
+    pub(crate) fn range<'a>(
+        &'a self,
+        bounds: (Bound<&ResourceId>, Bound<&ResourceId>),
+    ) -> impl Iterator<Item = &'a ResourceId> + use<'a> {
+        let first =
+            RangeBounds::<ResourceId>::contains(&bounds, &self.first).then_some(&self.first);
+        first.into_iter().chain(self.rest.range::<ResourceId, _>(bounds))
+    }
+
+    fn iter(&self) -> impl Iterator<Item = &ResourceId> {
+        std::iter::once(&self.first).chain(&self.rest)
+    }
+
+    fn len(&self) -> usize {
+        1 + self.rest.len()
+    }
+}
+
 /// Ids by property.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Index {
-    ids: BTreeMap<Property, BTreeSet<ResourceId>>,
+    ids: BTreeMap<Property, Ids>,
 }
 
 impl Index {
     pub(crate) fn insert(&mut self, resource: &Resource) {
         for property in properties(resource) {
-            self.ids.entry(property).or_default().insert(resource.id().clone());
+            self.add_one(property, resource.id());
         }
     }
 
@@ -42,28 +72,28 @@ impl Index {
     /// Updates the index for a resource of which only the health has changed.
     pub(crate) fn move_status(&mut self, id: &ResourceId, from: HealthStatus, to: HealthStatus) {
         self.drop_one(&Property::Status(from), id);
-        self.ids.entry(Property::Status(to)).or_default().insert(id.clone());
+        self.add_one(Property::Status(to), id);
     }
 
     /// Returns the smallest disjoint sets that contain all matches of a filter. `None` means all resources.
-    pub(crate) fn candidates(&self, filter: &Filter) -> Option<Vec<&BTreeSet<ResourceId>>> {
+    pub(crate) fn candidates(&self, filter: &Filter) -> Option<Vec<&Ids>> {
         let conditions = wanted(filter).into_iter().filter(|any| !any.is_empty());
         let sets = conditions.map(|any| any.iter().filter_map(|one| self.ids.get(one)).collect());
-        sets.min_by_key(|sets: &Vec<_>| sets.iter().copied().map(BTreeSet::len).sum::<usize>())
+        sets.min_by_key(|sets: &Vec<_>| sets.iter().copied().map(Ids::len).sum::<usize>())
     }
 
     /// Returns the resources of an owner, by its display name.
     pub(crate) fn of_owner(&self, owner: &str) -> impl Iterator<Item = &ResourceId> {
-        self.ids.get(&Property::Owner(owner.to_owned())).into_iter().flatten()
+        self.ids.get(&Property::Owner(owner.to_owned())).into_iter().flat_map(Ids::iter)
     }
 
     pub(crate) fn with_status(&self, status: HealthStatus) -> impl Iterator<Item = &ResourceId> {
-        self.ids.get(&Property::Status(status)).into_iter().flatten()
+        self.ids.get(&Property::Status(status)).into_iter().flat_map(Ids::iter)
     }
 
     /// The resources whose missed runs the leader detects.
     pub(crate) fn heartbeats(&self) -> impl Iterator<Item = &ResourceId> {
-        self.ids.get(&Property::Heartbeat).into_iter().flatten()
+        self.ids.get(&Property::Heartbeat).into_iter().flat_map(Ids::iter)
     }
 
     /// The resources that have a label.
@@ -72,13 +102,16 @@ impl Index {
         key: &str,
         value: &str,
     ) -> impl Iterator<Item = &ResourceId> + use<'_> {
-        self.ids.get(&Property::Label(key.to_owned(), value.to_owned())).into_iter().flatten()
+        self.ids
+            .get(&Property::Label(key.to_owned(), value.to_owned()))
+            .into_iter()
+            .flat_map(Ids::iter)
     }
 
     /// The resources that depend on another one.
     pub(crate) fn children_of(&self, parent: &ResourceId) -> Vec<ResourceId> {
         let children = self.ids.get(&Property::Parent(parent.clone()));
-        children.into_iter().flatten().cloned().collect()
+        children.into_iter().flat_map(Ids::iter).cloned().collect()
     }
 
     /// Returns all parents of the shard's resources.
@@ -93,15 +126,28 @@ impl Index {
 
     /// How many resources have a status.
     pub(crate) fn count(&self, status: HealthStatus) -> usize {
-        self.ids.get(&Property::Status(status)).map_or(0, BTreeSet::len)
+        self.ids.get(&Property::Status(status)).map_or(0, Ids::len)
+    }
+
+    fn add_one(&mut self, property: Property, id: &ResourceId) {
+        let single = || Ids { first: id.clone(), rest: BTreeSet::new() };
+        let ids = self.ids.entry(property).or_insert_with(single);
+        let later = match id.cmp(&ids.first) {
+            Ordering::Less => std::mem::replace(&mut ids.first, id.clone()),
+            Ordering::Equal => return,
+            Ordering::Greater => id.clone(),
+        };
+        ids.rest.insert(later);
     }
 
     fn drop_one(&mut self, property: &Property, id: &ResourceId) {
-        if let Some(set) = self.ids.get_mut(property) {
-            set.remove(id);
-            if set.is_empty() {
-                self.ids.remove(property);
-            }
+        let Some(ids) = self.ids.get_mut(property) else { return };
+        if ids.first != *id {
+            ids.rest.remove(id);
+        } else if let Some(next) = ids.rest.pop_first() {
+            ids.first = next;
+        } else {
+            self.ids.remove(property);
         }
     }
 }

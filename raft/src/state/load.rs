@@ -26,7 +26,7 @@ use crate::{
 /// A declaration and its identity, as stored.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct StoredSpec {
-    pub(crate) spec: ResourceSpec,
+    pub(crate) spec: Arc<ResourceSpec>,
     pub(crate) identity: Identity,
 }
 
@@ -176,7 +176,6 @@ fn load_resources(view: &dyn View, keys: Keys, state: &mut State) -> io::Result<
     each(view, keys, Kind::State, |id, key, bytes| {
         let declared = |stored: &StoredSpec| id.strip_suffix('\0') == Some(stored.spec.id.as_str());
         if let Some(StoredSpec { spec, identity }) = specs.next_if(declared) {
-            let spec = Arc::new(spec);
             insert_resource(state, Resource { spec, identity, state: decode(key, bytes)? });
         }
         Ok(())

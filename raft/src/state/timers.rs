@@ -38,13 +38,14 @@ struct Escalations {
 impl Timers {
     /// Sets or clears a resource's staleness deadline.
     pub(crate) fn set_stale(&mut self, id: &ResourceId, at: Option<ShardTime>) {
-        if let Some(previous) = self.stale.remove(id) {
+        let previous = match at {
+            Some(at) => self.stale.insert(id.clone(), at),
+            None => self.stale.remove(id),
+        };
+        if let Some(previous) = previous {
             self.due.remove(&(previous, TimerKey::Stale(id.clone())));
         }
-        if let Some(at) = at {
-            self.stale.insert(id.clone(), at);
-            self.due.insert((at, TimerKey::Stale(id.clone())));
-        }
+        self.due.extend(at.map(|at| (at, TimerKey::Stale(id.clone()))));
     }
 
     /// Sets or clears a feed's timeout.

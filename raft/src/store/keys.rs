@@ -91,6 +91,9 @@ pub(crate) enum Kind {
 /// The pseudo-group for keys that are local to this node.
 const NODE_LOCAL: Keys = Keys { group: u64::MAX - 1 };
 
+/// Enough for the prefix, an id of 40 bytes and a number, so that most keys are allocated once.
+const USUAL_KEY_BYTES: usize = 64;
+
 /// Builds the keys of one group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Keys {
@@ -106,8 +109,13 @@ impl Keys {
         self.group
     }
 
+    pub(crate) fn contains(self, key: &[u8]) -> bool {
+        key.starts_with(&self.group.to_be_bytes())
+    }
+
     pub(crate) fn single(self, kind: Kind) -> Vec<u8> {
-        let mut key = self.group.to_be_bytes().to_vec();
+        let mut key = Vec::with_capacity(USUAL_KEY_BYTES);
+        key.extend(self.group.to_be_bytes());
         key.push(kind as u8);
         key
     }

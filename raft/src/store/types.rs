@@ -254,7 +254,7 @@ impl AppliedState {
     }
 }
 
-/// Reads the applied id and membership from the store, which is authoritative after a restart and between chunks.
+/// Reads the applied id and membership as of the last write-back.
 pub(crate) fn read_applied(view: &dyn View, keys: Keys) -> io::Result<AppliedState> {
     let key = keys.single(Kind::Applied);
     match view.get(Space::State, &key)? {

@@ -229,7 +229,7 @@ fn states_of_a_discovered_resource_replace_only_unknown_time() {
         Command::Feed(Box::new(SourceBatch { source, epoch: 1, number, updates, feeds }))
     };
     let spec = ResourceSpec::fed("c".parse().unwrap(), ResourceType::Container, "c", "all");
-    let seen = vec![SourceUpdate::Declared(Box::new(spec), SourceObservation::default())];
+    let seen = vec![SourceUpdate::Declared(spec.into(), SourceObservation::default())];
     site.entry(1_000, vec![feed(0, Vec::new(), None), feed(1, seen.clone(), None)]);
     site.entry(40_000, vec![feed(2, Vec::new(), Some("the agent is gone"))]);
     site.entry(400_000, vec![feed(3, seen, None)]);

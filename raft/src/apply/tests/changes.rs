@@ -148,3 +148,21 @@ fn a_limit_of_zero_returns_one_change_and_makes_progress() {
     assert_eq!((page.changes.len(), page.more), (1, true));
     assert!(page.upto < read(&log, page.upto, 10).unwrap().upto);
 }
+
+#[test]
+fn cached_changes_equal_the_stored_ones_from_every_position() {
+    let mut log = Harness::bootstrapped();
+    for number in 0..50 {
+        log.declare(&format!("r{number}"));
+        log.at((number + 1) * 1_000).result(&format!("r{number}"), Outcome::critical("refused"));
+    }
+    let pages = |log: &Harness| -> Vec<_> {
+        let positions = (0..=log.state.applied).map(|index| Position { index, place: 1 });
+        positions
+            .map(|after| page(&log.disk, log.keys, &log.state, ShardId(0), after, 3).unwrap())
+            .collect()
+    };
+    let cached = pages(&log);
+    log.reload();
+    assert_eq!(cached, pages(&log));
+}

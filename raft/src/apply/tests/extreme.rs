@@ -433,7 +433,7 @@ impl Any {
                 let id = self.id();
                 let spec = ResourceSpec::of_object(id, ResourceType::Workload, "w", feed);
                 let spec = ResourceSpec { depends_on: vec![self.id()], ..spec };
-                SourceUpdate::Declared(Box::new(spec), self.sighting())
+                SourceUpdate::Declared(spec.into(), self.sighting())
             }
         }
     }

@@ -68,7 +68,7 @@ fn pending() -> SourceObservation {
 }
 
 fn discovered(name: &str, source_observation: SourceObservation) -> SourceUpdate {
-    SourceUpdate::Declared(pod(name, "u1"), source_observation)
+    SourceUpdate::Declared(pod(name, "u1").into(), source_observation)
 }
 
 fn events_of(log: &Harness, id: &str) -> Vec<(EventKind, HealthStatus)> {
@@ -142,7 +142,7 @@ fn semantics_20_other_owners_are_skipped_and_a_new_object_is_a_new_incarnation()
     let previous = log.resource("pod:a").identity.incarnation;
     source.send(
         &mut log,
-        vec![SourceUpdate::Declared(pod("a", "u2"), SourceObservation::default())],
+        vec![SourceUpdate::Declared(pod("a", "u2").into(), SourceObservation::default())],
         None,
     );
     assert_ne!(log.resource("pod:a").identity.incarnation, previous);

@@ -25,6 +25,7 @@ use crate::{
         disk::{Batch, Disk, MemoryDisk, Space, View},
         keys::{Keys, Kind},
         record::{Record, decode},
+        types::{Entry, LogEntry, Payload, StoredLogId},
     },
 };
 
@@ -34,6 +35,8 @@ pub(super) struct Harness {
     pub(super) state: State,
     pub(super) disk: MemoryDisk,
     pub(super) keys: Keys,
+    /// The entries so far.
+    pub(super) entries: Vec<Entry>,
     index: u64,
     term: u64,
     elapsed: u64,
@@ -53,6 +56,7 @@ impl Harness {
             state: State::default(),
             disk: MemoryDisk::new(),
             keys: Keys::new(group),
+            entries: Vec::new(),
             index: 0,
             wall_offset: 0,
             term: 0,
@@ -101,7 +105,11 @@ impl Harness {
         let at = (Term(self.term), Revision(self.index));
         let replies =
             super::apply(&mut self.state, &self.disk, self.keys, &mut batch, at, proposal).unwrap();
+        self.state.encode_dirty(self.keys, &mut batch);
+        self.state.dirty.clear();
         self.disk.write(&batch).unwrap();
+        let id = StoredLogId { term: self.term, index: self.index };
+        self.entries.push(LogEntry { id, payload: Payload::Proposal(proposal.clone()) }.into());
         self.state.applied = self.index;
         replies
     }

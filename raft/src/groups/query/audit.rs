@@ -10,7 +10,11 @@ use crate::{
     group::Group,
     groups::Groups,
     state::AuditLine,
-    store::{disk::Space, keys::Kind, record::decode},
+    store::{
+        disk::{Space, View},
+        keys::Kind,
+        record::decode,
+    },
 };
 
 /// One hash chain of audit entries.
@@ -60,7 +64,7 @@ impl Groups {
         let to = replica.keys.number(kind, last.saturating_add(1));
         let (mut lines, mut outcome) = (Vec::new(), Ok(()));
         if after < last {
-            let scanned = replica.disk.scan(Space::State, &from, &to, &mut |key, bytes| {
+            let scanned = replica.store.scan(Space::State, &from, &to, &mut |key, bytes| {
                 let number = key.last_chunk::<8>().map_or(0, |number| u64::from_be_bytes(*number));
                 match decode::<AuditLine>(key, bytes) {
                     Ok(line) if lines.len() < limit => lines.push((number, line)),

@@ -103,8 +103,8 @@ impl Groups {
 fn pack(replica: &Replica) -> io::Result<GroupBackup> {
     let (view, backup_summary) = {
         // The lock keeps memory and store consistent.
-        let state = replica.state.read();
-        let view = replica.disk.view();
+        let state = replica.write_back()?;
+        let view = replica.store.disk().view();
         let last = read_applied(view.as_ref(), replica.keys)?.last;
         let head = &state.head;
         let backup_summary = BackupSummary {

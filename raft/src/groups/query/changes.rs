@@ -66,7 +66,7 @@ impl Groups {
     ) -> Result<ChangePage, ReadError> {
         let replica = &self.group(shard).replica;
         let state = replica.state.read();
-        let read = page(replica.disk.as_ref(), replica.keys, &state, shard, after, limit);
+        let read = page(&replica.store, replica.keys, &state, shard, after, limit);
         drop(state);
         read.map_err(corrupt)?.ok_or(ReadError::Gone)
     }
@@ -86,7 +86,7 @@ impl Groups {
         if after < state.head.change_floor {
             return Err(ReadError::Gone);
         }
-        let changes = recorded(replica.disk.as_ref(), replica.keys, &state, shard, after, limit);
+        let changes = recorded(&replica.store, replica.keys, &state, shard, after, limit);
         let end = Position { index: state.applied, place: u32::MAX }.max(after);
         drop(state);
         let changes = changes.map_err(corrupt)?;
@@ -107,15 +107,14 @@ impl Groups {
         let replica = &self.group(shard).replica;
         let before = Position { index: entry.0.saturating_sub(1), place: u32::MAX };
         let mut found = None;
-        let read =
-            visit(replica.disk.as_ref(), replica.keys, before, &mut |position, key, bytes| {
-                if position.index != entry.0 {
-                    return Ok(false);
-                }
-                let record: ChangeRecord = decode(key, bytes)?;
-                found = Some(record.row).filter(|row| row.id() == id);
-                Ok(found.is_none())
-            });
+        let read = visit(&replica.store, replica.keys, before, &mut |position, key, bytes| {
+            if position.index != entry.0 {
+                return Ok(false);
+            }
+            let record: ChangeRecord = decode(key, bytes)?;
+            found = Some(record.row).filter(|row| row.id() == id);
+            Ok(found.is_none())
+        });
         read.map_err(corrupt)?;
         Ok(found)
     }
@@ -164,13 +163,23 @@ fn recorded(
     if after >= state.last_record {
         return Ok(found);
     }
-    visit(view, keys, after, &mut |position, key, bytes| {
-        let record: ChangeRecord = decode(key, bytes)?;
+    let mut take = |position, record: ChangeRecord| {
         let row = Row { resource: record.row, shard, term: record.term, stale_since: None };
         let ChangeRecord { kind, former, previous, .. } = record;
         found.push(Change { position, kind, row, former, previous });
-        Ok(found.len() < limit)
-    })?;
+        found.len() < limit
+    };
+    if let Some(recent) = state.recent.after(after) {
+        for (position, record) in recent {
+            if !take(*position, record.clone()) {
+                break;
+            }
+        }
+    } else {
+        visit(view, keys, after, &mut |position, key, bytes| {
+            Ok(take(position, decode(key, bytes)?))
+        })?;
+    }
     Ok(found)
 }
 

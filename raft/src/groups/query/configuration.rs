@@ -9,7 +9,11 @@ use crate::{
     base::error::ReadError,
     groups::Groups,
     state::StoredConfig,
-    store::{disk::Space, keys::Kind, record::decode},
+    store::{
+        disk::{Space, View},
+        keys::Kind,
+        record::decode,
+    },
 };
 
 /// A version of the configuration.
@@ -64,7 +68,7 @@ impl Groups {
         let replica = &self.meta().replica;
         let key = |version| replica.keys.number(Kind::Config, version);
         let (mut found, mut outcome) = (Vec::new(), Ok(()));
-        let scanned = replica.disk.scan(Space::State, &key(from), &key(to), &mut |key, bytes| {
+        let scanned = replica.store.scan(Space::State, &key(from), &key(to), &mut |key, bytes| {
             match decode::<StoredConfig>(key, bytes) {
                 Ok(stored) => {
                     let mut version = ConfigVersion::from(stored);

@@ -111,7 +111,7 @@ impl Slice<'_> {
     }
 
     fn of(&self, row: &Resource, from: ShardTime, to: ShardTime) -> io::Result<Coverage> {
-        let (view, keys) = (self.group.replica.disk.as_ref(), self.group.replica.keys);
+        let (view, keys) = (&self.group.replica.store, self.group.replica.keys);
         let to = to.min(row.state.ledger.watermark(self.now));
         let (epochs, runs) = ledger(view, keys, row)?;
         Ok(Coverage::of(&epochs, &runs, from, to))

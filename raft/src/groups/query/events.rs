@@ -35,9 +35,9 @@ impl Groups {
             None => None,
             Some(incarnation) => {
                 let from = replica.keys.event(id, incarnation, after.0.saturating_add(1));
-                let offsets = offsets(replica.disk.as_ref(), replica.keys, id, &from, limit);
+                let offsets = offsets(&replica.store, replica.keys, id, &from, limit);
                 let offsets = offsets.map_err(corrupt)?;
-                Some(stored(replica.disk.as_ref(), replica.keys, &offsets).map_err(corrupt)?)
+                Some(stored(&replica.store, replica.keys, &offsets).map_err(corrupt)?)
             }
         };
         Ok(Read { value, revision: replica.revision(), served, missing: Vec::new() })
@@ -62,11 +62,12 @@ impl Groups {
         let to = replica.keys.number(Kind::Outbox, head.0.saturating_add(1));
         let mut events = Vec::new();
         let mut outcome = Ok(());
-        let scanned = replica.disk.scan(
-            Space::State,
-            &from,
-            &to,
-            &mut |key, bytes| match decode::<OutboxRecord>(key, bytes) {
+        let scanned =
+            replica.store.scan(Space::State, &from, &to, &mut |key, bytes| match decode::<
+                OutboxRecord,
+            >(
+                key, bytes
+            ) {
                 Ok(record) if events.len() < limit => {
                     events.push(record.event);
                     ControlFlow::Continue(())
@@ -76,8 +77,7 @@ impl Groups {
                     outcome = Err(damaged);
                     ControlFlow::Break(())
                 }
-            },
-        );
+            });
         scanned.and(outcome.map_err(Into::into)).map_err(corrupt)?;
         Ok(OutboxPage { events, floor, head })
     }

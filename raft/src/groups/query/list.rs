@@ -250,7 +250,7 @@ fn matching(
     let bounds: (_, _) = between.map(|id| id.map_or(Bound::Unbounded, Bound::Excluded)).into();
     match state.index.candidates(filter) {
         Some(sets) => {
-            let ranges = sets.into_iter().map(|set| set.range::<ResourceId, _>(bounds).peekable());
+            let ranges = sets.into_iter().map(|set| set.range(bounds).peekable());
             let mut ranges: Vec<_> = ranges.collect();
             // Merge the sets in id order.
             let ids = std::iter::from_fn(|| {

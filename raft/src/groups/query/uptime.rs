@@ -13,7 +13,10 @@ use model::{
 use crate::{
     groups::Groups,
     state::{REMOVED_KINDS, TimelineReader},
-    store::{disk::Space, record::decode},
+    store::{
+        disk::{Space, View},
+        record::decode,
+    },
 };
 
 impl Groups {
@@ -26,7 +29,7 @@ impl Groups {
         visit: &mut dyn FnMut(&Resource, Vec<Span>),
     ) -> io::Result<()> {
         let replica = &self.group(shard).replica;
-        let (view, keys) = (replica.disk.as_ref(), replica.keys);
+        let (view, keys) = (&replica.store, replica.keys);
         let (rows, head) = {
             let state = replica.state.read();
             let rows: Vec<_> =
@@ -50,7 +53,7 @@ impl Groups {
         for kind in REMOVED_KINDS {
             let from = replica.keys.number(kind, since.0.max(0).cast_unsigned());
             let mut outcome = Ok(());
-            replica.disk.scan(
+            replica.store.scan(
                 Space::State,
                 &from,
                 &replica.keys.all(kind).1,

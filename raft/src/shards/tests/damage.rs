@@ -42,6 +42,7 @@ async fn populated(disk: &Arc<MemoryDisk>, clock: &Arc<ManualClock>) -> Shards {
     shards.set_maintenance("m", Some(window), None).await.unwrap().unwrap();
     let staged = Command::StageConfig { version: 1, part: 0, specs: vec![spec("r7")] };
     shards.propose(SHARD, staged).await.unwrap();
+    drop(shards.groups().group(SHARD).replica.write_back().unwrap());
     shards
 }
 

@@ -237,7 +237,7 @@ async fn the_last_twenty_configurations_are_retained_and_the_newest_survives_a_r
     }
     let replica = &shards.groups().meta().replica;
     let (from, _) = replica.keys.all(Kind::Config);
-    let retained = stored(replica.disk.as_ref(), Space::State, replica.keys);
+    let retained = stored(&replica.store, Space::State, replica.keys);
     assert_eq!(retained.iter().filter(|(key, _)| key.starts_with(&from)).count(), 20);
     shards.close().await;
     drop(shards);

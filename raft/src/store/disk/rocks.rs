@@ -14,9 +14,16 @@ use crate::{bug, failpoint};
 
 const LOG: &str = "log";
 const STATE: &str = "state";
-const BLOCK_CACHE: usize = 64 << 20;
+/// Rows are in memory, and most other records are read once. The kernel caches the compressed files anyway.
+const BLOCK_CACHE: usize = 8 << 20;
 /// RocksDB preallocates a write-ahead log of this size, which absorbs the writes until a full disk is noticed.
 const WRITE_BUFFER: usize = 16 << 20;
+/// Every flush spans the keys of all groups, so compacting level 0 rewrites the whole next level. With RocksDB's 256 MiB
+/// in files of 64 MiB, that level is the entire database of most nodes. These sizes leave unchanged records alone.
+const BASE_LEVEL_BYTES: u64 = 32 << 20;
+const BASE_FILE_BYTES: u64 = 4 << 20;
+/// Twice RocksDB's default, because most flushes are small.
+const LEVEL_0_FILES: i32 = 8;
 
 /// The RocksDB store. Only [`Disk::sync`] flushes the write-ahead log.
 pub struct RocksDisk {
@@ -101,6 +108,11 @@ fn family_options(cache: &Cache) -> Options {
     options.set_write_buffer_size(WRITE_BUFFER);
     // Keep `min_write_buffer_number_to_merge` at 1. Above that, a flush requested during another can hang.
     options.set_max_write_buffer_number(4);
+    options.set_level_zero_file_num_compaction_trigger(LEVEL_0_FILES);
+    options.set_max_bytes_for_level_base(BASE_LEVEL_BYTES);
+    options.set_target_file_size_base(BASE_FILE_BYTES);
+    // Larger files on deeper levels limit the number of open files.
+    options.set_target_file_size_multiplier(2);
     options.set_compression_type(DBCompressionType::Lz4);
     options
 }

@@ -18,6 +18,8 @@ const RELAXED_POLL_INTERVAL: Duration = Duration::from_secs(1);
 const AMPLE_BYTES: u64 = 4 << 30;
 /// A quiet node would take days to fill its memtables, and hold their memory and their write-ahead log until then.
 const MAX_MEMTABLE_AGE: Duration = Duration::from_secs(900);
+/// Memtables that are worth flushing are flushed at this age, so they reach their full size only under heavy load.
+const LARGE_MEMTABLE_AGE: Duration = Duration::from_secs(30);
 /// Memtables smaller than this are not worth flushing.
 const MIN_FLUSH_BYTES: u64 = 4 << 20;
 /// Minimum interval between flushes, in case one fails or frees nothing.
@@ -111,8 +113,10 @@ impl Poller {
         }
         // A flush that does not fit would stop the database.
         let fits = extent.free > unflushed.saturating_add(MIN_FLUSH_BYTES);
+        let age = self.flushed.unwrap_or(self.started).elapsed();
         let is_due = match verdict {
-            Verdict::Ample => self.flushed.unwrap_or(self.started).elapsed() >= MAX_MEMTABLE_AGE,
+            Verdict::Ample if unflushed >= MIN_FLUSH_BYTES => age >= LARGE_MEMTABLE_AGE,
+            Verdict::Ample => age >= MAX_MEMTABLE_AGE,
             Verdict::Flush | Verdict::Full => unflushed >= MIN_FLUSH_BYTES,
         };
         if is_due && fits {

@@ -8,7 +8,7 @@ use std::{
 use openraft::EntryPayload;
 
 use crate::{
-    command::{ApplyConfigStep, Command, ConfigDocument},
+    command::{ApplyConfigStep, Command, ConfigDocument, serialized_size},
     store::types::{Entry, LogId},
 };
 
@@ -16,6 +16,12 @@ use crate::{
 const MAX_ENTRIES: usize = 256;
 /// Maximum total weight, roughly in commands. Entry sizes differ by a factor of a thousand.
 const MAX_WEIGHT: usize = 1_024;
+/// Maximum age of a cached entry, in milliseconds. By then it is applied, and sent to every replica that keeps up.
+const MAX_AGE: u64 = 3_000;
+/// Number of entries that stay regardless of their age. A follower may learn of a commit only with the next entry.
+const MIN_ENTRIES: usize = 2;
+/// Weight of a discovered resource, which has a declaration, labels and faults.
+const SOURCE_UPDATE_WEIGHT: usize = 4;
 /// Number of receive times retained: enough for all entries that can still be truncated, plus one.
 const MAX_RECEIVE_TIMES: usize = 1_024;
 /// Bytes of a document that count as a weight of one.
@@ -98,11 +104,20 @@ impl Tail {
 
     fn evict(&mut self) {
         let Some(durable) = self.durable else { return };
-        while self.entries.len() > MAX_ENTRIES || self.weight > MAX_WEIGHT {
+        while self.entries.len() > MAX_ENTRIES || self.weight > MAX_WEIGHT || self.is_first_old() {
             let first = self.entries.first_entry().filter(|first| *first.key() <= durable.index);
             let Some(first) = first else { return };
             self.weight -= weight(&first.remove());
         }
+    }
+
+    /// Returns true if the first entry was received long before the last one.
+    fn is_first_old(&self) -> bool {
+        let Some((first, _)) = self.entries.first_key_value() else { return false };
+        let mut times = self.received.range(first..).map(|(_, at)| *at);
+        let span = times.next().zip(times.next_back());
+        self.entries.len() > MIN_ENTRIES
+            && span.is_some_and(|(first, last)| last.saturating_sub(first) > MAX_AGE)
     }
 
     fn weigh(&mut self) {
@@ -116,6 +131,9 @@ fn weight(entry: &Entry) -> usize {
     let of_document = |document: &ConfigDocument| document.document.len() / DOCUMENT_UNIT;
     let of_command = |command: &Command| match command {
         Command::Observe(reports) => reports.len(),
+        Command::Feed(batch) => SOURCE_UPDATE_WEIGHT * batch.updates.len(),
+        Command::Kv(_) | Command::SwapKv(_) => serialized_size(command) / DOCUMENT_UNIT,
+        Command::Estimates(all) => all.len(),
         Command::Backfill(late) => late.results.len(),
         Command::StageConfig { specs, .. } => specs.len(),
         Command::SetConfig(document) => of_document(document),

@@ -71,9 +71,10 @@ impl Node {
 
     /// Returns the in-memory and the on-disk state.
     fn content(&self) -> (String, Stored) {
-        let mut state = self.replica.state.read().clone();
+        let mut state = self.replica.write_back().unwrap().clone();
         // Each replica has its own point at which it was loaded.
         state.kv.loaded = model::Revision(0);
+        state.recent = Default::default();
         (format!("{state:#?}"), stored(self.memory.as_ref(), Space::State, self.replica.keys))
     }
 
@@ -239,6 +240,7 @@ async fn undecodable_records_are_detected_before_installation() {
 #[tokio::test]
 async fn a_damaged_record_fails_the_snapshot() {
     let mut node = populated(1).await;
+    drop(node.replica.write_back().unwrap());
     let key = node.replica.keys.number(Kind::Outbox, 1);
     assert!(node.memory.flip_bit(Space::State, &key, 77));
     let error = node.machine.get_current_snapshot().await.err().unwrap().to_string();
@@ -252,6 +254,7 @@ async fn a_power_cut_during_installation_leaves_the_old_or_the_new_state() {
     for operations in 1..=3 {
         let mut node = Node::fresh(1);
         node.apply(1, vec![Command::TermStarted.into()]).await;
+        drop(node.replica.write_back().unwrap());
         node.memory.flush_applied().unwrap();
         let before = node.restarted().content();
         // The batch is the first operation, its fsync the second.
