@@ -123,8 +123,14 @@ pub(crate) struct PastDeletions {
 }
 
 impl PastDeletions {
-    /// Removes deleted samples from a batch that a shard produced at time `at`.
-    pub(crate) fn filter(&mut self, shared: &Shared, at: i64, batch: &Batch) -> Option<Batch> {
+    /// Removes deleted samples from a batch that a shard produced at time `at`. Returns `None`, without building the
+    /// batch, if no deletion followed it.
+    pub(crate) fn filter(
+        &mut self,
+        shared: &Shared,
+        at: i64,
+        batch: impl FnOnce() -> Batch,
+    ) -> Option<Batch> {
         for (index, bytes) in shared.shards.series_deletions(self.index) {
             let requested = postcard::take_from_bytes::<i64>(&bytes).ok().map(|(at, _)| at);
             (self.index, self.requests) = (index, None);
@@ -142,7 +148,7 @@ impl PastDeletions {
         });
         let later: Vec<_> = requests.iter().filter(|one| (at..=latest).contains(&one.at)).collect();
         let mut retained = Batch::default();
-        batch
+        batch()
             .entries()
             .filter(|entry| !later.iter().any(|one| one.deletion.covers(entry.labels, entry.time)))
             .for_each(|entry| retained.push(entry.labels, entry.time, &entry.datum));

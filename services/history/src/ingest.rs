@@ -24,6 +24,7 @@ const PAGE_BYTES: usize = 256 << 10;
 struct Caches {
     deletions: PastDeletions,
     keyframes: KeyframeCache,
+    resources: resources::IdCache,
 }
 
 pub(crate) async fn run(shared: Arc<Shared>) {
@@ -96,11 +97,13 @@ fn append(shared: &Shared, page: &JournalPage, caches: &mut Caches) -> io::Resul
     for (index, entry) in &page.entries {
         let Ok(store) = shared.store() else { break };
         if entry.has_resources() {
-            let batch = resources::samples(entry, shared.settings.late);
-            shared.append(
-                store,
-                &caches.deletions.filter(shared, entry.at.0, &batch).unwrap_or(batch),
-            );
+            let late = shared.settings.late;
+            let filtered =
+                caches.deletions.filter(shared, entry.at.0, || resources::samples(entry, late));
+            let batch = filtered.unwrap_or_else(|| caches.resources.append(store, entry, late));
+            if !batch.is_empty() {
+                shared.append(store, &batch);
+            }
         }
         for parts in entry.batches.iter().map(|packed| keyframes::parts(*index, packed)) {
             is_complete &= parts.is_ok();

@@ -1,10 +1,16 @@
 //! The series of resources: `bellwether_resource_METRIC`, and `bellwether_resource_health` with the current status.
 
-use std::collections::BTreeMap;
+mod ids;
+
+use std::{collections::HashSet, hash::Hash};
 
 use model::{Millis, selector::Selector};
 use raft::{JournalEntry, ResourceSample, ResourceUpdate};
-use series::{Batch, Labels, NAME, RESOURCE_LABELS, STALE, label_name};
+use series::{
+    Batch, Labels, LabelsRef, NAME, Packer, RESOURCE_LABELS, STALE, SeriesSample, label_name,
+};
+
+pub(crate) use ids::IdCache;
 
 /// Name prefix of these series.
 pub const PREFIX: &str = "bellwether_resource_";
@@ -16,32 +22,50 @@ const STATUS: &str = "health_status";
 /// Converts a journal entry to samples. Metrics measured more than `late` before the entry affect health, but are not
 /// stored, unless they are from an agent's backlog.
 pub(crate) fn samples(entry: &JournalEntry, late: Millis) -> Batch {
-    // The last value of a series at a given time wins.
-    let mut points = BTreeMap::new();
-    for ResourceUpdate { before, now, measured } in &entry.readings {
-        let current = now.as_ref().map(series).unwrap_or_default();
-        let times = [Some(entry.at), measured.filter(|time| *time >= entry.at.minus(late))];
-        for (index, (labels, value)) in current.iter().enumerate() {
-            if let Some(time) = times[index.min(1)] {
-                points.insert((time.0, labels.clone()), *value);
-            }
-        }
-        for (index, (labels, _)) in
-            before.as_deref().map(series).unwrap_or_default().iter().enumerate()
-        {
-            if current.iter().all(|(retained, _)| retained != labels) {
-                points.insert((times[index.min(1)].unwrap_or(entry.at).0, labels.clone()), STALE);
-            }
-        }
-    }
-    for (time, sample) in &entry.late {
-        points.extend(
-            series(sample).into_iter().skip(1).map(|(labels, value)| ((time.0, labels), value)),
-        );
-    }
+    let mut samples =
+        samples_by(entry, late, |resource| series(resource, |labels| labels.to_labels()));
+    samples.sort_by(|one, other| (one.time, &one.series).cmp(&(other.time, &other.series)));
     let mut batch = Batch::default();
-    points.iter().for_each(|((time, labels), value)| batch.push_float(labels, *time, *value));
+    for sample in samples {
+        batch.push_float(&sample.series, sample.time, sample.value);
+    }
     batch
+}
+
+/// Like [`samples`], unsorted and for any way to identify series. `series_of` has the order of [`series()`].
+fn samples_by<S: Clone + Eq + Hash>(
+    entry: &JournalEntry,
+    late: Millis,
+    mut series_of: impl FnMut(&ResourceSample) -> Vec<S>,
+) -> Vec<SeriesSample<S>> {
+    let mut samples = Vec::new();
+    for ResourceUpdate { before, now, measured } in &entry.readings {
+        let current = now.as_ref().map(&mut series_of).unwrap_or_default();
+        let previous = before.as_deref().map(&mut series_of).unwrap_or_default();
+        let times = [Some(entry.at), measured.filter(|time| *time >= entry.at.minus(late))];
+        for (index, series) in previous.into_iter().enumerate() {
+            if !current.contains(&series) {
+                let time = times[index.min(1)].unwrap_or(entry.at).0;
+                samples.push(SeriesSample { series, time, value: STALE });
+            }
+        }
+        let Some(now) = now else { continue };
+        for (index, (series, value)) in current.into_iter().zip(values(now)).enumerate() {
+            if let Some(time) = times[index.min(1)] {
+                samples.push(SeriesSample { series, time: time.0, value });
+            }
+        }
+    }
+    for (time, resource) in &entry.late {
+        let metrics = series_of(resource).into_iter().zip(values(resource)).skip(1);
+        samples.extend(metrics.map(|(series, value)| SeriesSample { series, time: time.0, value }));
+    }
+    // The last value of a series at a given time wins.
+    let mut seen = HashSet::with_capacity(samples.len());
+    samples.reverse();
+    samples.retain(|sample| seen.insert((sample.time, sample.series.clone())));
+    samples.reverse();
+    samples
 }
 
 fn sanitize(name: &str) -> String {
@@ -72,35 +96,40 @@ pub fn series_name(metric: &str) -> (String, &str) {
     (format!("{PREFIX}{}", metric_suffix(metric)), item)
 }
 
-/// Returns the health series first, then the metrics.
-fn series(resource_sample: &ResourceSample) -> Vec<(Labels, f64)> {
-    let own = resource_sample.labels.iter().map(|(key, value)| (label_name(key), &**value));
+/// Returns the values of the first [`RESOURCE_LABELS`].
+fn identity(resource: &ResourceSample) -> [&str; 5] {
+    [
+        resource.id.as_str(),
+        resource.resource_type.as_str(),
+        &resource.name,
+        resource.namespace.as_deref().unwrap_or(""),
+        resource.cluster_id.as_deref().unwrap_or(""),
+    ]
+}
+
+/// Maps the labels of each series: the health series first, then the metrics.
+fn series<S>(resource: &ResourceSample, mut map: impl FnMut(LabelsRef<'_>) -> S) -> Vec<S> {
+    let own = resource.labels.iter().map(|(key, value)| (label_name(key), &**value));
     let own: Vec<(String, &str)> = own.collect();
-    let (namespace, cluster) =
-        (resource_sample.namespace.as_deref(), resource_sample.cluster_id.as_deref());
-    let ours = [
-        resource_sample.id.as_str(),
-        resource_sample.resource_type.as_str(),
-        &resource_sample.name,
-        namespace.unwrap_or(""),
-        cluster.unwrap_or(""),
-    ];
-    let shared = Labels::of(
-        own.iter()
-            .map(|(name, value)| (&**name, *value))
-            .chain(RESOURCE_LABELS.into_iter().zip(ours)),
-    );
-    let named = |metric: &str, label: (&str, &str)| {
-        Labels::of(shared.iter().chain([(NAME, &*format!("{PREFIX}{metric}")), label]))
+    let own = own.iter().map(|(name, value)| (&**name, *value));
+    let shared = Labels::of(own.chain(RESOURCE_LABELS.into_iter().zip(identity(resource))));
+    let shared: Vec<_> = shared.iter().collect();
+    let mut packer = Packer::default();
+    let mut named = |name: &str, label: (&str, &str)| {
+        let mut pairs = [&[(NAME, name)], shared.as_slice(), &[label]].concat();
+        map(packer.pack(&mut pairs).expect("`label_name` avoids the reserved names"))
     };
-    let metrics = resource_sample.metrics.iter().map(|(metric, value)| {
-        let (metric, item) = metric.split_once(':').unwrap_or((metric, ""));
-        (named(&metric_suffix(metric), (ITEM, item)), value)
-    });
-    [(named("health", (STATUS, resource_sample.status.as_str())), 1.0)]
-        .into_iter()
-        .chain(metrics)
-        .collect()
+    let mut all = vec![named(&format!("{PREFIX}health"), (STATUS, resource.status.as_str()))];
+    for (metric, _) in resource.metrics.iter() {
+        let (name, item) = series_name(metric);
+        all.push(named(&name, (ITEM, item)));
+    }
+    all
+}
+
+/// Returns the values in the order of [`series()`].
+fn values(resource: &ResourceSample) -> impl Iterator<Item = f64> {
+    [1.0].into_iter().chain(resource.metrics.iter().map(|(_, value)| value))
 }
 
 #[cfg(test)]
