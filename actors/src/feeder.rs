@@ -8,9 +8,11 @@
 mod lane;
 mod missing;
 pub(crate) mod orphans;
+mod pacer;
 mod pending;
 mod recheck;
 mod run;
+mod staged;
 #[cfg(test)]
 mod tests;
 

@@ -22,7 +22,12 @@ const MAX_CYCLE_SEARCH: usize = 1_000;
 /// Updates a shard's parent states until dropped.
 pub(crate) async fn follow(shards: Shards, shard: ShardId) {
     let mut cycles = BTreeSet::new();
+    let mut applied = shards.applied(shard);
     loop {
+        applied.mark_unchanged();
+        if !shards.has_local_parents(shard) && applied.changed().await.is_err() {
+            return;
+        }
         let changes = changed_parents(&shards, shard, &mut cycles);
         if !changes.is_empty()
             && let Err(error) = shards.report_parents(shard, changes).await

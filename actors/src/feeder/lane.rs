@@ -1,5 +1,8 @@
 //! Sends a source's updates to one shard: one batch at a time, retried until the shard responds.
 
+#[cfg(test)]
+mod tests;
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
@@ -16,10 +19,8 @@ use raft::{FeedStatus, Shards, SourceBatch, SourceUpdate};
 use tokio::time::{Instant, sleep, sleep_until};
 use tracing::{debug, warn};
 
-use super::{missing, pending::Pending, recheck::RecheckQueue};
+use super::{missing, pending::Pending, recheck::RecheckQueue, staged::Staged};
 
-/// Size limit of a batch in bytes; the last update may exceed it.
-const MAX_BATCH_BYTES: usize = 128 * 1024;
 /// Number of resources evaluated before yielding to other tasks.
 const YIELD_EVERY: usize = 256;
 /// Interval between lookups of the cloud instance that a resource runs on.
@@ -39,6 +40,9 @@ pub(super) struct Lane {
     /// Resources that may have changed while their feed was not synced.
     deferred: BTreeSet<ResourceId>,
     rechecks: RecheckQueue,
+    staged: Staged,
+    /// The source's feeds, from which `synced` was last derived.
+    feeds: Vec<Feed>,
     reported_feeds: Vec<FeedStatus>,
     next_heartbeat: Instant,
 }
@@ -60,34 +64,43 @@ impl Lane {
             synced: BTreeMap::new(),
             deferred: BTreeSet::new(),
             rechecks: RecheckQueue::default(),
+            staged: Staged::default(),
+            feeds: Vec::new(),
             reported_feeds: Vec::new(),
-            next_heartbeat: Instant::now(),
+            next_heartbeat: next_heartbeat(),
         }
     }
 
     /// Runs until a later run of the source has started on this shard.
     pub(super) async fn run(mut self, pending: &Pending) {
         // Once this empty batch is acknowledged, the local replica has everything that earlier runs wrote.
-        let mut is_current = self.send(Vec::new(), Vec::new()).await;
+        let mut is_current = self.send(Vec::new()).await;
         let left = self.shards.local_ids_of_source(self.shard, &self.id);
         self.source.inherit(
             &left.iter().filter_map(|id| self.shards.local_resource(id)).collect::<Vec<_>>(),
         );
+        self.update_feeds();
         while is_current {
-            self.update_feeds();
-            let updates = self.gather(pending).await;
-            let sights = self.feed_statuses();
-            if !updates.is_empty()
-                || sights != self.reported_feeds
-                || Instant::now() >= self.next_heartbeat
-            {
-                is_current = self.send(updates, sights).await;
+            let is_heartbeat = Instant::now() >= self.next_heartbeat;
+            // Listing the feeds costs as much as evaluating a resource.
+            if pending.take_feed_change(self.shard) || is_heartbeat {
+                self.update_feeds();
+            }
+            self.gather(pending).await;
+            let feeds = self.feeds_to_report(is_heartbeat);
+            let is_due = |due| due <= Instant::now() || pending.is_flushing(self.shard);
+            if feeds.is_some() || self.staged.due.is_some_and(is_due) {
+                is_current = self.send(feeds.unwrap_or_default()).await;
                 continue;
             }
-            let recheck_queue = self.rechecks.next().unwrap_or(self.next_heartbeat);
+            if self.staged.due.is_none() {
+                pending.mark_written(self.shard);
+            }
+            let deadlines = [self.staged.due, self.rechecks.next()].into_iter().flatten();
+            let deadline = deadlines.fold(self.next_heartbeat, Instant::min);
             tokio::select! {
                 () = pending.wait_for_changes(self.shard) => {}
-                () = sleep_until(recheck_queue.min(self.next_heartbeat)) => {}
+                () = sleep_until(deadline) => {}
             }
         }
     }
@@ -96,8 +109,12 @@ impl Lane {
     /// changes arrive first.
     fn update_feeds(&mut self) {
         let feeds = self.source.feeds();
+        if feeds == self.feeds {
+            return;
+        }
+        self.feeds = feeds;
         let sees: BTreeSet<&str> =
-            feeds.iter().filter(is_synced).map(|feed| feed.name.as_str()).collect();
+            self.feeds.iter().filter(is_synced).map(|feed| feed.name.as_str()).collect();
         // The queued resources may belong to other feeds.
         for (_, unevaluated) in self.synced.extract_if(.., |name, _| !sees.contains(name.as_str()))
         {
@@ -124,21 +141,32 @@ impl Lane {
         }
     }
 
-    /// Evaluates the resources that may have changed, up to a full batch.
-    async fn gather(&mut self, pending: &Pending) -> Vec<SourceUpdate> {
-        let (mut updates, mut bytes, mut evaluated) = (Vec::new(), 0, 0_usize);
-        while bytes < MAX_BATCH_BYTES {
-            let Some(id) = self.next(pending) else { break };
-            if let Some(update) = self.update_for(id) {
-                bytes += update.size();
-                updates.push(update);
+    /// Evaluates the resources that may have changed, up to a full batch. Only the write is ever delayed, because a
+    /// later evaluation would miss a short fault.
+    async fn gather(&mut self, pending: &Pending) {
+        let mut has_updates = false;
+        for evaluated in 1_usize.. {
+            if self.staged.is_full() {
+                self.staged.due = Some(Instant::now());
+                return;
             }
-            evaluated += 1;
+            let Some(id) = self.next(pending) else { break };
+            if self.staged.replaces(&id) {
+                pending.changed(id);
+                self.staged.due = Some(Instant::now());
+                return;
+            }
+            if let Some(update) = self.update_for(id.clone()) {
+                self.staged.push(id, update);
+                has_updates = true;
+            }
             if evaluated.is_multiple_of(YIELD_EVERY) {
                 tokio::task::yield_now().await;
             }
         }
-        updates
+        if has_updates {
+            self.staged.due.get_or_insert(pending.schedule_write());
+        }
     }
 
     fn next(&mut self, pending: &Pending) -> Option<ResourceId> {
@@ -192,10 +220,12 @@ impl Lane {
         let source_observation = self.with_revisions(found.sighting.sanitized());
         match row {
             Some(row) if *row.spec == found.spec => {
-                let is_known = row.is_known(&source_observation, self.shards.now());
+                let is_stored = || row.is_known(&source_observation, self.shards.now());
+                let is_known =
+                    self.staged.is_known(&id, &source_observation).unwrap_or_else(is_stored);
                 (!is_known).then_some(SourceUpdate::Seen(id, source_observation))
             }
-            _ => Some(SourceUpdate::Declared(Box::new(found.spec), source_observation)),
+            _ => Some(SourceUpdate::Declared(found.spec.into(), source_observation)),
         }
     }
 
@@ -203,10 +233,10 @@ impl Lane {
     /// the instance, so it polls.
     fn link_to_instance(&self, found: &mut DiscoveredResource) {
         let Some(machine) = &found.machine else { return };
+        // All machines are looked up together, or a thousand nodes would wake the lanes a hundred times a second.
+        let next_lookup = raft::next_poll(INSTANCE_LOOKUP_INTERVAL).deadline() - Instant::now();
         found.recheck_after =
-            Some(found.recheck_after.map_or(INSTANCE_LOOKUP_INTERVAL, |recheck_queue| {
-                recheck_queue.min(INSTANCE_LOOKUP_INTERVAL)
-            }));
+            Some(found.recheck_after.map_or(next_lookup, |after| after.min(next_lookup)));
         // Only discovered instances count: a user who can merely create resources must not be able to suppress the
         // alerts of others.
         let is_found = |row: &Arc<Resource>| {
@@ -238,23 +268,39 @@ impl Lane {
         source_observation
     }
 
-    /// Returns the feed statuses, omitting feeds that are still starting or not fully evaluated.
-    fn feed_statuses(&self) -> Vec<FeedStatus> {
-        let feed_state = |feed: Feed| match feed.state {
+    /// Returns the feed statuses if they have changed or a heartbeat is due, omitting feeds that are still starting or
+    /// not fully evaluated.
+    fn feeds_to_report(&mut self, is_heartbeat: bool) -> Option<Vec<FeedStatus>> {
+        let current = self.feeds.iter().filter_map(|feed| match &feed.state {
             FeedState::Syncing => None,
-            FeedState::Failed(reason) => Some(FeedStatus { feed: feed.name, error: Some(reason) }),
+            FeedState::Failed(reason) => Some((&feed.name, Some(reason))),
             FeedState::Synced => {
                 let is_caught_up = self.synced.get(&feed.name).is_some_and(BTreeSet::is_empty);
-                is_caught_up.then_some(FeedStatus { feed: feed.name, error: None })
+                is_caught_up.then_some((&feed.name, None))
             }
-        };
-        self.source.feeds().into_iter().filter_map(feed_state).collect()
+        });
+        let reported =
+            self.reported_feeds.iter().map(|status| (&status.feed, status.error.as_ref()));
+        if !is_heartbeat && current.clone().eq(reported) {
+            return None;
+        }
+        self.reported_feeds = current
+            .map(|(feed, error)| FeedStatus { feed: feed.clone(), error: error.cloned() })
+            .collect();
+        self.next_heartbeat = next_heartbeat();
+        Some(self.reported_feeds.clone())
     }
 
-    /// Sends a batch, retrying until the shard responds. Returns false if this run of the source has been superseded.
-    async fn send(&mut self, updates: Vec<SourceUpdate>, feeds: Vec<FeedStatus>) -> bool {
-        let (source, epoch, number) = (self.id.clone(), self.epoch, self.number);
-        let batch = SourceBatch { source, epoch, number, updates, feeds: feeds.clone() };
+    /// Sends the staged updates, retrying until the shard responds. Returns false if this run of the source has been
+    /// superseded.
+    async fn send(&mut self, feeds: Vec<FeedStatus>) -> bool {
+        let batch = SourceBatch {
+            source: self.id.clone(),
+            epoch: self.epoch,
+            number: self.number,
+            updates: self.staged.take(),
+            feeds,
+        };
         let mut backoff = BACKOFF;
         loop {
             match self.shards.feed(self.shard, batch.clone()).await {
@@ -273,10 +319,20 @@ impl Lane {
             }
         }
         self.number += 1;
-        self.reported_feeds = feeds;
-        self.next_heartbeat = Instant::now() + FEED_INTERVAL.as_duration();
+        for update in &batch.updates {
+            if let SourceUpdate::Declared(spec, _) = update
+                && let Some(row) = self.shards.local_resource(&spec.id)
+            {
+                self.source.share_spec(&row.spec);
+            }
+        }
         true
     }
+}
+
+/// The lanes of all sources send their heartbeats together, and so share an fsync.
+fn next_heartbeat() -> Instant {
+    raft::next_poll(FEED_INTERVAL.as_duration()).deadline()
 }
 
 fn is_synced(feed: &&Feed) -> bool {

@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use model::{ResourceId, ShardId};
 use raft::{Consistency, ProposeError, Shards};
-use tokio::time::sleep;
 use tracing::{info, warn};
 
 use super::run::CHECKPOINTS;
@@ -15,7 +14,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// Removes orphans from a shard until dropped.
 pub(crate) async fn remove(shards: Shards, shard: ShardId) {
     loop {
-        sleep(POLL_INTERVAL).await;
+        raft::next_poll(POLL_INTERVAL).await;
         for source in shards.local_sources(shard) {
             if shards.local_resource(&source).is_none() && is_gone(&shards, &source).await {
                 match drop_source(&shards, shard, &source).await {

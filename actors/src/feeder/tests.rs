@@ -21,14 +21,14 @@ const WAIT_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A mock source whose resources the test controls.
 #[derive(Default)]
-struct MockSource {
+pub(super) struct MockSource {
     resources: Mutex<BTreeMap<ResourceId, SourceObservation>>,
     sight: Mutex<Option<FeedState>>,
     changed: Notify,
 }
 
 impl MockSource {
-    fn of(count: usize) -> Arc<Self> {
+    pub(super) fn of(count: usize) -> Arc<Self> {
         let mock = Arc::new(Self::default());
         (0..count)
             .for_each(|n| mock.put(&format!("pod:{n}"), SourceObservation::healthy("grazes")));
@@ -36,13 +36,13 @@ impl MockSource {
         mock
     }
 
-    fn put(&self, id: &str, source_observation: SourceObservation) {
+    pub(super) fn put(&self, id: &str, source_observation: SourceObservation) {
         let mut resources = self.resources.lock().unwrap_or_else(PoisonError::into_inner);
         resources.insert(id.parse().unwrap(), source_observation);
         self.changed.notify_one();
     }
 
-    fn take(&self, id: &str) {
+    pub(super) fn take(&self, id: &str) {
         self.resources.lock().unwrap().remove(&id.parse::<ResourceId>().unwrap());
         self.changed.notify_one();
     }
@@ -97,7 +97,7 @@ impl Source for MockSource {
 }
 
 /// Opens four shards and registers the source.
-async fn shards() -> Shards {
+pub(super) async fn shards() -> Shards {
     let shards = Shards::open(Options::in_memory("t", 4)).await.unwrap();
     let (spec, owner) = (spec("source:prod", "127.0.0.1:1"), Owner::Config);
     let registration = Registration { spec, owner, precondition: Precondition::None };
@@ -109,7 +109,7 @@ fn begin_with(shards: &Shards, mock: &Arc<MockSource>) -> DropGuard {
     start(shards.clone(), source(), Arc::clone(mock) as Arc<dyn Source>)
 }
 
-fn source() -> ResourceId {
+pub(super) fn source() -> ResourceId {
     "source:prod".parse().unwrap()
 }
 
@@ -117,7 +117,7 @@ fn fed(shards: &Shards) -> Vec<ResourceId> {
     shards.shard_ids().flat_map(|shard| shards.local_ids_of_source(shard, &source())).collect()
 }
 
-fn status(shards: &Shards, id: &str) -> Option<HealthStatus> {
+pub(super) fn status(shards: &Shards, id: &str) -> Option<HealthStatus> {
     Some(shards.local_resource(&id.parse().unwrap())?.status())
 }
 
@@ -250,7 +250,9 @@ async fn resources_of_a_deleted_source_are_removed() {
 async fn semantics_5_parent_outage_propagates_across_shards_but_not_in_a_cycle() {
     let shards = shards().await;
     let on = |id: &str, parent: &str| {
-        let depends_on = vec![parent.parse().unwrap()];
+        // A shard with many parents looks up only those that may be down.
+        let absent = (0..40).map(|n| format!("absent:{n}").parse().unwrap());
+        let depends_on = absent.chain([parent.parse().unwrap()]).collect();
         let spec = ResourceSpec { depends_on, ..spec(id, "127.0.0.1:1") };
         Registration { spec, owner: Owner::Api, precondition: Precondition::None }
     };

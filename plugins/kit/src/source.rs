@@ -35,6 +35,11 @@ pub trait Source: Send + Sync + 'static {
         let _ = rows;
     }
 
+    /// Passes in a spec that a shard has just stored, so that a source that caches specs can drop its own copy.
+    fn share_spec(&self, spec: &Arc<ResourceSpec>) {
+        let _ = spec;
+    }
+
     /// Switches to dry-run mode: billable API calls are skipped, and only their cost is reported.
     fn enable_dry_run(&self) {}
 

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use model::{Owner, Resource, ResourceId, ShardId, WallTime};
+use model::{HealthStatus, Owner, Resource, ResourceId, ShardId, WallTime};
 
 use super::{Groups, propose::require_audit_rules};
 use crate::{
@@ -10,6 +10,11 @@ use crate::{
     command::{Command, ParentStatus, Rejection, Reply, SourceBatch},
     group::batcher::Committed,
 };
+
+/// Looking up this many parents costs about as much as searching 16 shards for resources that may be down.
+const FEW_PARENTS: usize = 32;
+/// In a larger outage, each shard looks up its own parents instead of all resources that may be down.
+const MAX_POSSIBLY_DOWN: usize = 256;
 
 impl Groups {
     /// Starts a new run of a source and returns its epoch.
@@ -88,11 +93,40 @@ impl Groups {
         self.group(shard).replica.state.read().sources.keys().cloned().collect()
     }
 
-    /// Returns the parents of a shard's resources, and those that the shard considers down.
-    pub(crate) fn local_parents(&self, shard: ShardId) -> (Vec<ResourceId>, BTreeSet<ResourceId>) {
+    /// See [`crate::Shards::has_local_parents`].
+    pub(crate) fn has_local_parents(&self, shard: ShardId) -> bool {
         let state = self.group(shard).replica.state.read();
-        let parents = state.index.parents().cloned().collect();
+        state.index.parents().next().is_some() || !state.parents_down.is_empty()
+    }
+
+    /// See [`crate::Shards::local_parents`].
+    pub(crate) fn local_parents(&self, shard: ShardId) -> (Vec<ResourceId>, BTreeSet<ResourceId>) {
+        let state = &self.group(shard).replica.state;
+        let has_many = state.read().index.parents().nth(FEW_PARENTS).is_some();
+        let possibly_down = if has_many { self.possibly_down() } else { None };
+        let state = state.read();
+        let is_parent = |id: &ResourceId| !state.index.children_of(id).is_empty();
+        let parents = match possibly_down {
+            Some(ids) => ids.into_iter().filter(is_parent).collect(),
+            None => state.index.parents().cloned().collect(),
+        };
         (parents, state.parents_down.keys().cloned().collect())
+    }
+
+    /// Returns the resources of all shards that are neither HEALTHY nor WARNING, unless there are too many.
+    fn possibly_down(&self) -> Option<Vec<ResourceId>> {
+        let mut ids = Vec::new();
+        for group in self.shard_groups() {
+            let state = group.replica.state.read();
+            for status in [HealthStatus::Critical, HealthStatus::Maintenance, HealthStatus::Unknown]
+            {
+                if ids.len() + state.index.count(status) > MAX_POSSIBLY_DOWN {
+                    return None;
+                }
+                ids.extend(state.index.with_status(status).cloned());
+            }
+        }
+        Some(ids)
     }
 
     /// Reports to a shard which parents of its resources are down.

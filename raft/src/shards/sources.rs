@@ -81,7 +81,14 @@ impl Shards {
         self.groups().local_sources(shard)
     }
 
-    /// Returns the parents of a shard's resources, and those that the shard considers down.
+    /// Returns true if a resource of the shard has a parent, or the shard still considers one down.
+    #[must_use]
+    pub fn has_local_parents(&self, shard: ShardId) -> bool {
+        self.groups().has_local_parents(shard)
+    }
+
+    /// Returns the parents of a shard's resources, and those that the shard considers down. The first list may
+    /// omit parents that do not exist, or are HEALTHY or WARNING.
     #[must_use]
     pub fn local_parents(&self, shard: ShardId) -> (Vec<ResourceId>, BTreeSet<ResourceId>) {
         self.groups().local_parents(shard)

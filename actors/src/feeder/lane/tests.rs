@@ -1,0 +1,87 @@
+//! Tests of several changes to one resource within a batch.
+
+use model::{HealthStatus, Millis, observation::Fault};
+use raft::ChangeKind;
+
+use super::*;
+use crate::feeder::tests::{MockSource, shards, source, status};
+
+const POD: &str = "pod:0";
+
+/// A lane that has declared [`POD`], and sends only when the test says so.
+struct Fixture {
+    lane: Lane,
+    mock: Arc<MockSource>,
+    pending: Pending,
+}
+
+impl Fixture {
+    async fn new() -> Self {
+        let shards = shards().await;
+        let mock = MockSource::of(1);
+        let epoch = shards.start_source(source()).await.unwrap();
+        let shard = shards.shard_of(&POD.parse().unwrap());
+        let mut lane = Lane::new(shards.clone(), (source(), epoch), shard, mock.clone());
+        assert!(lane.send(Vec::new()).await);
+        lane.update_feeds();
+        let mut fixture = Self { lane, mock, pending: Pending::new(shards) };
+        fixture.observe(SourceObservation::default()).await;
+        assert!(fixture.lane.send(Vec::new()).await);
+        fixture
+    }
+
+    async fn observe(&mut self, observation: SourceObservation) {
+        self.mock.put(POD, observation);
+        self.evaluate().await;
+    }
+
+    async fn evaluate(&mut self) {
+        self.pending.changed(POD.parse().unwrap());
+        self.lane.gather(&self.pending).await;
+    }
+}
+
+fn evicted(lasted: Millis) -> SourceObservation {
+    SourceObservation::default()
+        .with(Fault::new("failed", "evicted").warning(Millis(0)).lasting(lasted))
+}
+
+#[tokio::test]
+async fn a_fault_that_ends_within_a_batch_has_both_transitions() {
+    let mut fixture = Fixture::new().await;
+    let shards = fixture.lane.shards.clone();
+    let start = shards.cursor().shards[&fixture.lane.shard];
+    fixture.observe(evicted(Millis(0))).await;
+    fixture.observe(SourceObservation::default()).await;
+    assert!(fixture.lane.send(Vec::new()).await);
+    let changes = shards.declarations(fixture.lane.shard, start, 10).unwrap().changes;
+    let transitions = changes.iter().filter(|change| change.kind == ChangeKind::Transition);
+    let statuses: Vec<_> = transitions.map(|change| change.row.resource.status()).collect();
+    assert_eq!(statuses, [HealthStatus::Warning, HealthStatus::Healthy]);
+    shards.close().await;
+}
+
+#[tokio::test]
+async fn a_staged_fault_is_repeated_only_if_it_began_earlier() {
+    let mut fixture = Fixture::new().await;
+    for lasted in [0, 100, 200, 600_000] {
+        fixture.observe(evicted(Millis(lasted))).await;
+    }
+    let seen = |lasted| SourceUpdate::Seen(POD.parse().unwrap(), evicted(Millis(lasted)));
+    assert_eq!(fixture.lane.staged.take(), [seen(0), seen(600_000)]);
+    fixture.lane.shards.close().await;
+}
+
+#[tokio::test]
+async fn a_resource_that_returns_before_its_removal_is_sent_is_declared_again() {
+    let mut fixture = Fixture::new().await;
+    fixture.mock.take(POD);
+    fixture.evaluate().await;
+    fixture.observe(SourceObservation::default()).await;
+    for expected in [None, Some(HealthStatus::Healthy)] {
+        assert!(fixture.lane.send(Vec::new()).await);
+        assert_eq!(status(&fixture.lane.shards, POD), expected);
+        fixture.lane.gather(&fixture.pending).await;
+    }
+    fixture.lane.shards.close().await;
+}
