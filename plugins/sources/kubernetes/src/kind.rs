@@ -72,8 +72,8 @@ pub(crate) trait Kind:
         Millis(0)
     }
 
-    /// Returns the objects that this one refers to: its node, owner and claims. They need not exist. They are
-    /// re-evaluated whenever it changes, and [`ClusterState::referring`] is the reverse lookup.
+    /// Returns the objects that this one refers to: its node, owner and claims. They need not exist. All but
+    /// nodes are re-evaluated whenever it changes, and [`ClusterState::referring`] is the reverse lookup.
     fn references(object: &Object<Self>) -> Vec<Name> {
         let _ = object;
         Vec::new()

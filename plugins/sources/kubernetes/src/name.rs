@@ -19,14 +19,19 @@ impl Name {
     /// Builds the name of an object from its kind's id prefix.
     pub(crate) fn new(prefix: &str, namespace: Option<&str>, name: &str) -> Self {
         Self(match namespace {
-            Some(namespace) => format!("{prefix}:{namespace}:{name}").into(),
-            None => format!("{prefix}:{name}").into(),
+            Some(namespace) => [prefix, namespace, name].join(":").into(),
+            None => [prefix, name].join(":").into(),
         })
     }
 
     /// Returns the name of the cluster itself.
     pub(crate) fn cluster() -> Self {
         Self("cluster".into())
+    }
+
+    /// Returns true for [`Self::cluster`], the only name without a kind.
+    pub(crate) fn is_cluster(&self) -> bool {
+        self.rest().is_empty()
     }
 
     /// Builds a name from an object reference, whose kind is written like `ReplicaSet`.
@@ -69,7 +74,7 @@ impl Name {
 
     fn natural(&self, cluster: &str) -> String {
         match self.0.split_once(':') {
-            Some((prefix, rest)) => format!("{prefix}:{cluster}:{rest}"),
+            Some((prefix, rest)) => [prefix, cluster, rest].join(":"),
             None => format!("{}:{cluster}", self.0),
         }
     }
@@ -78,7 +83,7 @@ impl Name {
     pub(crate) fn read(id: &ResourceId, cluster: &str) -> Option<Self> {
         let (prefix, rest) = id.as_str().split_once(':')?;
         let rest = rest.strip_prefix(cluster)?.strip_prefix(':')?;
-        Some(Self(format!("{prefix}:{rest}").into()))
+        Some(Self::new(prefix, None, rest))
     }
 }
 

@@ -2,14 +2,13 @@
 
 use std::{sync::Arc, time::Duration};
 
-use futures_util::{Stream, StreamExt};
+use futures_util::Stream;
 use hyper::{
     Request,
-    header::{CONTENT_TYPE, DATE},
+    header::{ACCEPT_ENCODING, CONTENT_TYPE, DATE, HeaderValue},
 };
 use kube::{Client, client::Body, core::WatchEvent};
 use model::WallTime;
-use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use tokio::{
     sync::watch::Receiver,
@@ -20,6 +19,7 @@ use crate::{
     access::{RetryUntil, Transport},
     api_error::ApiError,
     clock,
+    watch::{Item, stream},
 };
 
 /// Timeout for a `SelfSubjectAccessReview`.
@@ -101,15 +101,16 @@ impl Session {
     }
 
     /// Opens a watch and returns its events.
-    pub(crate) async fn events<T: Clone + DeserializeOwned>(
+    pub(crate) async fn events<T: Item>(
         &self,
-        request: Request<Vec<u8>>,
+        mut request: Request<Vec<u8>>,
         time_limit: Duration,
     ) -> Result<impl Stream<Item = Result<WatchEvent<T>, ApiError>>, ApiError> {
-        let events = self
-            .with_timeout(time_limit, self.client.request_events(retrying(request, time_limit)))
-            .await?;
-        Ok(events.map(|event| event.map_err(|error| self.classify(&error))))
+        // Kubernetes 1.37 compresses each event separately, and tower-http decompresses only the first.
+        request.headers_mut().insert(ACCEPT_ENCODING, HeaderValue::from_static("identity"));
+        let response = self.client.request_stream(retrying(request, time_limit));
+        let body = self.with_timeout(time_limit, response).await?;
+        Ok(stream::events(body, |error| self.classify(&error)))
     }
 
     async fn with_timeout<T>(

@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use futures_util::future::{BoxFuture, OptionFuture, join_all, join5};
+use futures_util::{FutureExt, StreamExt, future::BoxFuture, stream::FuturesUnordered};
 use kit::source::{Feed, Listener, ResourceLookup, Source};
 use model::{Labels, ResourceId, selector::Selector};
 use parking_lot::RwLock;
@@ -16,7 +16,7 @@ use crate::{
     limits::Limits,
     liveness::LivenessMonitor,
     metrics::Exporter,
-    session::Session,
+    session::{self, Session},
     volumes,
     watch::{MAX_CONCURRENT_LISTS, WatchContext},
     watch_statuses::WatchStatuses,
@@ -78,6 +78,7 @@ impl Cluster {
         listener: &dyn Listener,
         changed: impl IntoIterator<Item = &'n Name>,
     ) {
+        let mut has_cluster = false;
         let ids: Vec<ResourceId> = {
             let cluster_state = self.state.read();
             // A CronJob reports on the pods and Events of its Jobs.
@@ -89,10 +90,15 @@ impl Cluster {
             };
             changed
                 .into_iter()
+                .inspect(|name| has_cluster |= name.is_cluster())
                 .flat_map(with_dependents)
                 .map(|name| cluster_state.id(&name))
                 .collect()
         };
+        // The cluster resource has a feed of its own, whose state changes with it.
+        if has_cluster {
+            listener.feed_changed();
+        }
         ids.into_iter().for_each(|id| listener.changed(id));
     }
 
@@ -120,18 +126,22 @@ impl Source for Cluster {
                 WatchContext { cluster: self, listener, list_permits: &list_permits };
             let watches =
                 events::follow(&watch_context).into_iter().chain(kinds::watch(&watch_context));
-            let watches = join_all(watches);
-            let liveness_monitor = LivenessMonitor::new(self, listener).run();
-            join5(
-                liveness_monitor,
-                cluster::run(self, listener),
-                volumes::follow(watch_context),
-                watches,
-                OptionFuture::from(
-                    self.exporter.as_ref().map(|exporter| Box::pin(exporter.run(watch_context))),
-                ),
-            )
-            .await;
+            let watches: FuturesUnordered<_> = watches.collect();
+            let watches = async {
+                // A new session wakes its waiters in any order, but the kinds must be listed in theirs.
+                session::wait_reachable(&mut self.sessions.subscribe()).await;
+                watches.collect::<()>().await;
+            };
+            // Unlike a join, this polls only the task that an event has woken.
+            let tasks = FuturesUnordered::new();
+            tasks.push(LivenessMonitor::new(self, listener).run().boxed());
+            tasks.push(cluster::run(self, listener).boxed());
+            tasks.push(volumes::follow(watch_context).boxed());
+            tasks.push(watches.boxed());
+            if let Some(exporter) = &self.exporter {
+                tasks.push(exporter.run(watch_context).boxed());
+            }
+            tasks.collect::<()>().await;
         })
     }
 

@@ -228,6 +228,8 @@ impl ClusterState {
         }
         let mut others = before;
         others.extend(after);
+        // A node's health does not depend on its pods, and their number is published once per poll.
+        others.retain(|other| other.prefix() != Node::PREFIX);
         others.extend(selecting);
         others.insert(name.clone());
         others.extend(self.recount(name, counted));

@@ -3,21 +3,10 @@
 //! Invariant: such a field costs only its own object, which stays cached and records the field and the error.
 
 use model::{HealthStatus, Millis, observation::Fault};
-use serde::{Deserialize, Deserializer, de};
+use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::{Kind, Object};
-
-/// An object that decodes whenever it has a name. Slower than decoding an [`Object`], since all fields are buffered.
-#[derive(Clone)]
-pub(crate) struct Tolerant<K>(pub(crate) Object<K>);
-
-impl<'de, K: Kind> Deserialize<'de> for Tolerant<K> {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let object = decode(Value::deserialize(deserializer)?);
-        object.map(Self).ok_or_else(|| de::Error::custom("an object has no name"))
-    }
-}
 
 /// Decodes as much of an object as possible; `None` if it has no name.
 pub(crate) fn decode<K: Kind>(mut manifest: Value) -> Option<Object<K>> {

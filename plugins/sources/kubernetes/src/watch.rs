@@ -7,6 +7,7 @@
 //! successfully resumed watch.
 
 mod cache;
+pub(crate) mod stream;
 #[cfg(test)]
 mod tests;
 
@@ -253,18 +254,14 @@ impl<'a, C: Cache> Watch<'a, C> {
         }
     }
 
-    fn apply_event(&mut self, event: WatchEvent<Value>) -> Result<(), ApiError> {
-        let nameless =
-            || ApiError::Remote("the watch returned an object without a name".to_owned());
+    fn apply_event(&mut self, event: WatchEvent<C::Item>) -> Result<(), ApiError> {
         self.version = Some(match event {
-            WatchEvent::Added(manifest) | WatchEvent::Modified(manifest) => {
-                let object = C::Item::decode(manifest).ok_or_else(nameless)?;
+            WatchEvent::Added(object) | WatchEvent::Modified(object) => {
                 let (_, version) = self.cache.identify(&object);
                 self.cache.put(object);
                 version
             }
-            WatchEvent::Deleted(manifest) => {
-                let object = C::Item::decode(manifest).ok_or_else(nameless)?;
+            WatchEvent::Deleted(object) => {
                 let (name, version) = self.cache.identify(&object);
                 self.cache.remove(&name);
                 version

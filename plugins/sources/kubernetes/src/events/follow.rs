@@ -17,7 +17,6 @@ use crate::{
     Kind, Object,
     api_error::{self, ApiError},
     session::{self, Session},
-    tolerant::Tolerant,
     watch::{Page, WatchContext, built},
 };
 
@@ -93,7 +92,9 @@ impl EventWatch<'_> {
         let params = WatchParams::default().fields(FIELD_SELECTOR).timeout(WATCH_TIMEOUT_SECS);
         let request = built(Request::new(self.path()).watch(&params, &version))?;
         self.version = Some(version);
-        let events = session.events(request, REQUEST_TIMEOUT / self.round.cluster.speedup).await?;
+        let events = session
+            .events::<Object<Event>>(request, REQUEST_TIMEOUT / self.round.cluster.speedup)
+            .await?;
         self.set_status(FeedState::Synced);
         let (mut events, end) =
             (pin!(events), Instant::now() + WATCH_DEADLINE / self.round.cluster.speedup);
@@ -101,11 +102,11 @@ impl EventWatch<'_> {
         while let Ok(event) = timeout_at(end, events.try_next()).await {
             let Some(event) = event? else { break };
             self.version = Some(match event {
-                WatchEvent::Added(Tolerant(event)) | WatchEvent::Modified(Tolerant(event)) => {
+                WatchEvent::Added(event) | WatchEvent::Modified(event) => {
                     self.record(&event);
                     event.version
                 }
-                WatchEvent::Deleted(Tolerant(event)) => event.version,
+                WatchEvent::Deleted(event) => event.version,
                 WatchEvent::Bookmark(mark) => mark.metadata.resource_version.into(),
                 WatchEvent::Error(status) => return Err(ApiError::from_status(&status)),
             });

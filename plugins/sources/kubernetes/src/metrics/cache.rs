@@ -115,6 +115,10 @@ impl Item for Manifest {
     fn decode(manifest: Value) -> Option<Self> {
         Some(manifest.into())
     }
+
+    fn has_name(&self) -> bool {
+        self.0["metadata"]["name"].is_string()
+    }
 }
 
 /// The part of the cache that the watches of one kind fill.

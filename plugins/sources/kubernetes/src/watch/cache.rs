@@ -14,6 +14,8 @@ use crate::{ApiResource, Kind, Name, Object, kinds::WatchedKind, tolerant};
 pub(crate) trait Item: DeserializeOwned + Send {
     /// Decodes as much of an object as possible; `None` if it has no name.
     fn decode(manifest: Value) -> Option<Self>;
+
+    fn has_name(&self) -> bool;
 }
 
 /// Receives the objects of one kind. `namespace` identifies a watch; it is `None` if one watch covers all objects.
@@ -43,6 +45,10 @@ pub(crate) trait Cache: Copy + Send + Sync {
 impl<K: Kind> Item for Object<K> {
     fn decode(manifest: Value) -> Option<Self> {
         tolerant::decode(manifest)
+    }
+
+    fn has_name(&self) -> bool {
+        !self.name.short().is_empty()
     }
 }
 
