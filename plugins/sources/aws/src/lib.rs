@@ -16,6 +16,7 @@ mod targets;
 mod testing;
 mod transport;
 mod volumes;
+mod xml;
 mod zones;
 
 use std::sync::Arc;

@@ -68,7 +68,7 @@ impl Session {
             profile.iter().fold(loader, ConfigLoader::profile_name)
         });
         Self {
-            transport: SdkTransport { http, timeout: None },
+            transport: SdkTransport::new(http),
             roles,
             home_regions: homes,
             loader,

@@ -94,7 +94,7 @@ impl Settings {
         let region = match &self.region {
             Some(region) => region.clone(),
             None => {
-                let transport = SdkTransport { http: http.clone(), timeout: None };
+                let transport = SdkTransport::new(http.clone());
                 let config = Box::pin(self.loader().http_client(transport).load()).await;
                 config.region().ok_or("the node has no AWS region; set `region`")?.to_string()
             }

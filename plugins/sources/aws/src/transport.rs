@@ -5,6 +5,7 @@
 
 use std::{
     error::Error,
+    sync::Arc,
     time::{Duration, SystemTime},
 };
 
@@ -18,9 +19,11 @@ use aws_smithy_runtime_api::client::{
     result::ConnectorError,
     runtime_components::RuntimeComponents,
 };
+use aws_smithy_runtime_api::http::StatusCode;
 use aws_smithy_types::DateTime;
 use cloud::{CallError, ErrorClass, Http, Reply};
 use model::WallTime;
+use parking_lot::Mutex;
 
 /// HTTP client and time source for the SDK.
 #[derive(Debug, Clone)]
@@ -28,6 +31,8 @@ pub(crate) struct SdkTransport {
     pub(crate) http: Http,
     /// Timeout override; the SDK allows the instance metadata service one second.
     pub(crate) timeout: Option<Duration>,
+    /// If set, receives the body of a successful response, and the SDK decodes an empty one.
+    pub(crate) raw_body: Option<Arc<Mutex<Vec<u8>>>>,
 }
 
 impl HttpClient for SdkTransport {
@@ -36,7 +41,7 @@ impl HttpClient for SdkTransport {
         settings: &HttpConnectorSettings,
         _: &RuntimeComponents,
     ) -> SharedHttpConnector {
-        SharedHttpConnector::new(Self { http: self.http.clone(), timeout: settings.read_timeout() })
+        SharedHttpConnector::new(Self { timeout: settings.read_timeout(), ..self.clone() })
     }
 }
 
@@ -57,6 +62,10 @@ impl TimeSource for SdkTransport {
 }
 
 impl SdkTransport {
+    pub(crate) fn new(http: Http) -> Self {
+        Self { http, timeout: None, raw_body: None }
+    }
+
     async fn send(&self, request: HttpRequest) -> Result<HttpResponse, CallError> {
         let invalid = |error: &(dyn Error + 'static)| {
             CallError::from_error(ErrorClass::Permanent, "cannot build the request", error)
@@ -69,9 +78,16 @@ impl SdkTransport {
         if let Some(timeout) = self.timeout {
             sent = sent.timeout(timeout);
         }
-        let reply = self.http.send(sent.body(body.to_vec())).await?;
-        let status =
+        let mut reply = self.http.send(sent.body(body.to_vec())).await?;
+        let status: StatusCode =
             status(action(body), &reply)?.try_into().map_err(CallError::invalid_response)?;
+        if let Some((raw_body, action)) = self.raw_body.as_ref().zip(action(body))
+            && status.is_success()
+        {
+            let empty = format!("<{action}Response></{action}Response>");
+            *raw_body.lock() = std::mem::replace(&mut reply.body, empty.into_bytes());
+            reply.headers.remove("content-length");
+        }
         let mut response = HttpResponse::new(status, reply.body.into());
         for (name, value) in reply.headers.iter().filter(|(_, value)| value.to_str().is_ok()) {
             response.headers_mut().append(name.clone(), value.clone());

@@ -12,7 +12,7 @@ use cloud::{
 
 use crate::{
     session::Session,
-    zones::{self, EC2, Page, required, tags_and_name},
+    zones::{self, EC2, Page, display_name, pairs, required},
 };
 
 pub(crate) async fn list(session: &Session, caller: &Caller) -> Result<Listing, CallError> {
@@ -87,8 +87,9 @@ fn to_resource(
     volume: &Volume,
     state: Result<State, CallError>,
 ) -> CloudResource {
-    let (tags, name) = tags_and_name(volume.tags(), id);
-    let mut resource = CloudResource::new(Kind::Volume, Kind::Volume.id(account, id), &name, state);
+    let tags = pairs(volume.tags().iter().map(|tag| (tag.key(), tag.value())));
+    let name = display_name(&tags, id);
+    let mut resource = CloudResource::new(Kind::Volume, Kind::Volume.id(account, id), name, state);
     resource.add_attribute("zone", volume.availability_zone().unwrap_or_default());
     resource.metric_target = (phase(volume) == "in-use").then(|| MetricTarget {
         class: "volume",

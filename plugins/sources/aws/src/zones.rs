@@ -1,7 +1,7 @@
 //! Paginated EC2 lists. An outage of one Availability Zone fails the list for the whole region, so the zones are then
 //! listed individually.
 
-use aws_sdk_ec2::types::{Filter, Tag};
+use aws_sdk_ec2::types::Filter;
 use cloud::{CallError, Caller, ErrorClass, Listing, Paginator, Service};
 use futures_util::future::join_all;
 
@@ -70,14 +70,10 @@ where
     }
 }
 
-/// Returns the tags of a resource and its name: the `Name` tag, or else its id.
-pub(crate) fn tags_and_name(tags: &[Tag], id: &str) -> (Vec<(String, String)>, String) {
-    let name = tags
-        .iter()
-        .find(|tag| tag.key() == Some("Name"))
-        .and_then(Tag::value)
-        .filter(|name| !name.is_empty());
-    (pairs(tags.iter().map(|tag| (tag.key(), tag.value()))), name.unwrap_or(id).to_owned())
+/// Returns the `Name` tag of a resource, or else its id.
+pub(crate) fn display_name<'a>(tags: &'a [(String, String)], id: &'a str) -> &'a str {
+    let name = tags.iter().find(|(key, value)| key == "Name" && !value.is_empty());
+    name.map_or(id, |(_, value)| value)
 }
 
 /// Converts tags, for which each SDK crate has its own type.

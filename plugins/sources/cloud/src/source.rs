@@ -8,13 +8,14 @@ use std::{
 use futures_util::future::BoxFuture;
 use kit::source::{Feed, Listener, ResourceLookup, Source};
 use model::{
-    Resource, ResourceId,
+    Resource, ResourceId, ResourceSpec,
     cost::{CostQuery, CostReport},
 };
-use parking_lot::RwLock;
+use parking_lot::{RwLock, RwLockWriteGuard};
 use tokio::{
     runtime::{Builder, Handle, Runtime},
-    time::{Instant, sleep},
+    sync::watch::Sender,
+    time::{Instant, sleep, sleep_until},
 };
 use tokio_util::task::AbortOnDropHandle;
 
@@ -24,7 +25,7 @@ use crate::{
 };
 
 /// Changes are batched for this long, because each change of a feed's status wakes every shard.
-const TICK: Duration = Duration::from_millis(200);
+const DEBOUNCE: Duration = Duration::from_millis(200);
 /// Lifetime of inherited metrics if no new ones are read: twice the longest period.
 const INHERITED_METRICS_TTL: Duration = Duration::from_secs(2 * 86_400);
 
@@ -49,6 +50,8 @@ pub(crate) struct Cloud {
     pub(crate) limits: Arc<CallLimits>,
     pub(crate) spend: SpendTracker,
     pub(crate) inventory: RwLock<Inventory>,
+    /// See [`Self::update_inventory`].
+    pub(crate) updated: Sender<()>,
 }
 
 /// A running cloud source.
@@ -71,7 +74,15 @@ impl Cloud {
             limits: call_limits,
             spend: SpendTracker::default(),
             inventory: RwLock::new(inventory),
+            updated: Sender::default(),
         })
+    }
+
+    /// Locks the inventory for a change, and wakes the tasks that report changes and schedule metrics.
+    pub(crate) fn update_inventory(&self) -> RwLockWriteGuard<'_, Inventory> {
+        let inventory = self.inventory.write();
+        self.updated.send_replace(());
+        inventory
     }
 
     pub(crate) fn is_dry_run(&self) -> bool {
@@ -103,16 +114,23 @@ impl Source for CloudSource {
         Box::pin(async move {
             let own = self.use_cloud_runtime.then(|| CLOUD_RUNTIME.as_ref()).flatten();
             let runtime = own.map_or_else(Handle::current, |own| own.handle().clone());
-            let tasks = AbortOnDropHandle::new(runtime.spawn(watch::run(Arc::clone(&self.cloud))));
+            let mut tasks =
+                AbortOnDropHandle::new(runtime.spawn(watch::run(Arc::clone(&self.cloud))));
             {
                 // The new listener may not know the resources that an earlier watch found.
                 let inventory = &mut *self.cloud.inventory.write();
                 inventory.changed.extend(inventory.items.keys().cloned());
             }
-            // The tasks end only by panicking; the feeder then restarts the watch.
-            while !tasks.is_finished() {
+            let mut updated = self.cloud.updated.subscribe();
+            loop {
+                let expiry = self.cloud.inventory.read().next_expiry(self.cloud.settings.ttl);
                 self.cloud.notify(listener);
-                sleep(TICK).await;
+                tokio::select! {
+                    // The tasks end only by panicking; the feeder then restarts the watch.
+                    _ = &mut tasks => return,
+                    _ = updated.changed() => sleep(DEBOUNCE).await,
+                    () = sleep_until(expiry) => {}
+                }
             }
         })
     }
@@ -129,7 +147,7 @@ impl Source for CloudSource {
         let is_measured = self.cloud.settings.metrics.usd_per_day > 0.0;
         let until =
             Instant::now() + if is_measured { INHERITED_METRICS_TTL } else { Duration::ZERO };
-        let mut inventory = self.cloud.inventory.write();
+        let mut inventory = self.cloud.update_inventory();
         for row in rows {
             // A source of another kind may have had the same name before.
             let feed = row.spec.check.feed().unwrap_or_default();
@@ -137,6 +155,13 @@ impl Source for CloudSource {
                 Some(scope) => inventory.inherit(row, scope, until),
                 None => inventory.retire(feed),
             }
+        }
+    }
+
+    fn share_spec(&self, spec: &Arc<ResourceSpec>) {
+        let mut inventory = self.cloud.inventory.write();
+        if let Some(item) = inventory.items.get_mut(&spec.id).filter(|item| item.spec == *spec) {
+            item.spec = Arc::clone(spec);
         }
     }
 

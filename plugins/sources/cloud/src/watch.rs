@@ -31,7 +31,7 @@ async fn accounts(cloud: &Arc<Cloud>) {
             catch_panic(cloud.provider.accounts(&caller)).await.and_then(check_account_count);
         let rounds = if found.is_ok() { SLOW_POLL_ROUNDS } else { 1 };
         {
-            let mut inventory = cloud.inventory.write();
+            let mut inventory = cloud.update_inventory();
             inventory.accounts_error = found.as_ref().err().cloned();
             if let Ok(found) = found {
                 let known = inventory.accounts.get_or_insert_default();
@@ -72,7 +72,7 @@ async fn account(cloud: Arc<Cloud>, name: String) {
             catch_panic(cloud.provider.scopes(&caller)).await.map_err(|error| error.context(&name));
         let rounds = if found.is_ok() { SLOW_POLL_ROUNDS } else { 1 };
         {
-            let mut inventory = cloud.inventory.write();
+            let mut inventory = cloud.update_inventory();
             if let Some(known) = inventory.accounts.as_mut().and_then(|all| all.get_mut(&name)) {
                 *known = Some(found.as_ref().map(drop).map_err(CallError::clone));
             }
@@ -118,7 +118,7 @@ async fn poll_listing(cloud: Arc<Cloud>, scope: Scope) {
         // Recomputed every round, since another listing may find resources in this region.
         for round in 1.. {
             let rounds = rounds(&cloud, &scope, failures);
-            if let Some(listing_state) = cloud.inventory.write().listings.get_mut(&scope) {
+            if let Some(listing_state) = cloud.update_inventory().listings.get_mut(&scope) {
                 listing_state.round = (caller.successful_calls(), dollars, refresh * rounds);
             }
             let next =
@@ -160,7 +160,7 @@ pub(crate) fn apply_listing(cloud: &Cloud, scope: &Scope, listed: Result<Listing
     let place = |error: CallError| error.context(scope.location());
     let listing = match listed {
         Ok(listing) => listing,
-        Err(error) => return cloud.inventory.write().record_failure(scope, place(error)),
+        Err(error) => return cloud.update_inventory().record_failure(scope, place(error)),
     };
     let (feed, mut found, mut metric_targets) =
         (scope.to_string(), Vec::new(), MetricTargets::default());
@@ -168,10 +168,10 @@ pub(crate) fn apply_listing(cloud: &Cloud, scope: &Scope, listed: Result<Listing
         let spec = resource.spec(&cloud.settings, &scope.account, &feed);
         metric_targets.add(resource.metric_target.take(), spec.as_ref().map(|spec| &spec.id));
         resource.state = resource.state.map_err(place);
-        found.extend(spec.map(|spec| (spec, resource)));
+        found.extend(spec.map(|spec| (Arc::new(spec), resource)));
     }
     let metric_targets = Arc::new(metric_targets.with_estimates(cloud));
-    let mut inventory = cloud.inventory.write();
+    let mut inventory = cloud.update_inventory();
     inventory.apply_listing(
         scope,
         found,

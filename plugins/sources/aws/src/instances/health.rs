@@ -1,24 +1,24 @@
 //! Maps EC2 instance states, status checks and scheduled events to health.
 
-use aws_sdk_ec2::types::{Instance, InstanceStatus, InstanceStatusEvent, SpotInstanceRequest};
+use aws_sdk_ec2::types::SpotInstanceRequest;
 use cloud::State;
 use model::WallTime;
 
-use crate::transport::time;
+use super::wire::{Instance, InstanceStatus, ScheduledEvent};
 
 /// Events that interrupt an instance and then end. After a stop or a retirement, the instance stays down.
 const TEMPORARY_EVENTS: [&str; 3] = ["instance-reboot", "system-reboot", "system-maintenance"];
 
 /// Returns the instance state name, such as `running`.
-pub(crate) fn phase(instance: &Instance) -> &str {
+pub(crate) fn phase(instance: &aws_sdk_ec2::types::Instance) -> &str {
     instance.state().and_then(|state| state.name()).map_or("", |name| name.as_str())
 }
 
 /// Health from the instance state and, for a stopped instance, the state reason.
 pub(super) fn lifecycle(instance: &Instance) -> State {
-    let (phase, reason) = (phase(instance), instance.state_reason());
-    let code = reason.and_then(|reason| reason.code()).unwrap_or_default();
-    let why = reason.and_then(|reason| reason.message()).unwrap_or(code);
+    let phase = instance.phase.as_str();
+    let code = instance.reason_code.as_str();
+    let why = instance.reason_message.as_deref().unwrap_or(code);
     match phase {
         "running" | "pending" => State::healthy(phase),
         "stopping" | "stopped" | "shutting-down" | "terminated" => match code {
@@ -43,29 +43,14 @@ pub(super) fn lifecycle(instance: &Instance) -> State {
 
 /// Health from the system, instance, attached EBS, application and performance status checks.
 pub(super) fn checks(status: &InstanceStatus) -> State {
-    let system = status
-        .system_status()
-        .and_then(|check| check.status())
-        .map_or("", |status| status.as_str());
-    let instance = status
-        .instance_status()
-        .and_then(|check| check.status())
-        .map_or("", |status| status.as_str());
+    let system = status.system.as_str();
+    let instance = status.instance.as_str();
     // Older instance types do not have this check.
-    let volumes = status
-        .attached_ebs_status()
-        .and_then(|check| check.status())
-        .map_or("ok", |status| status.as_str());
+    let volumes = status.volumes.as_deref().unwrap_or("ok");
     // These two are reported only if they are enabled.
-    let application = status
-        .application_status()
-        .and_then(|check| check.status())
-        .map_or("ok", |status| status.as_str());
-    let performance = status.performance_status();
-    let remediation =
-        performance.and_then(|check| check.remediation()).unwrap_or("performance is degraded");
-    let performance =
-        performance.and_then(|check| check.status()).map_or("ok", |status| status.as_str());
+    let application = status.application.as_deref().unwrap_or("ok");
+    let performance = status.performance.as_deref().unwrap_or("ok");
+    let remediation = status.remediation.as_deref().unwrap_or("performance is degraded");
     let check = |(name, hint, status): (&str, &str, &str)| match status {
         "ok" | "not-applicable" | "suppressed" => State::default(),
         "impaired" => State::critical(format!("{name} status check failed: {hint}")),
@@ -90,20 +75,18 @@ pub(super) fn checks(status: &InstanceStatus) -> State {
 }
 
 /// Health from a scheduled event.
-pub(super) fn event(event: &InstanceStatusEvent, now: WallTime) -> State {
-    let (code, about) = (
-        event.code().map_or("maintenance", |code| code.as_str()),
-        event.description().unwrap_or_default(),
-    );
+pub(super) fn event(event: &ScheduledEvent, now: WallTime) -> State {
+    let code = event.code.as_deref().unwrap_or("maintenance");
+    let about = &event.description;
     // Completed and cancelled events are listed for another week.
     if about.starts_with("[Completed]") || about.starts_with("[Canceled]") {
         return State::default();
     }
-    let Some(begins) = event.not_before().map(time) else {
+    let Some(begins) = event.not_before else {
         return State::warning(format!("{code} is scheduled: {about}"));
     };
     // `NotBefore` is only the earliest start, so without an end there is no window in which failures are expected.
-    let ends = event.not_after().map(time).filter(|_| TEMPORARY_EVENTS.contains(&code));
+    let ends = event.not_after.filter(|_| TEMPORARY_EVENTS.contains(&code));
     match now {
         _ if now < begins => State::warning(format!("{code} is scheduled for {begins}: {about}")),
         _ if ends.is_some_and(|ends| now < ends) => {

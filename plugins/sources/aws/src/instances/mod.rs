@@ -3,45 +3,23 @@
 mod health;
 #[cfg(test)]
 mod tests;
+mod wire;
 
 use std::collections::HashMap;
 
-use aws_sdk_ec2::{
-    Client,
-    types::{Instance, InstanceStatus, SpotInstanceRequest},
-};
+use aws_sdk_ec2::{Client, types::SpotInstanceRequest};
 use cloud::{
     CallError, Caller, CloudResource, ErrorClass, Kind, Listing, MetricTarget, State, Usage,
 };
 use model::{HealthStatus, WallTime};
 
 pub(crate) use self::health::phase;
+use self::wire::{Instance, InstanceStatus};
 use crate::{
     session::Session,
-    transport::time,
-    zones::{self, EC2, Page, required, tags_and_name},
+    xml,
+    zones::{self, EC2, Page, display_name, required},
 };
-
-/// The used parts of an instance. The SDK's type takes several kilobytes, so each page is reduced when it arrives.
-struct Summary {
-    id: String,
-    phase: String,
-    spot_request: Option<String>,
-    /// The resource, with the state of its lifecycle alone.
-    resource: CloudResource,
-}
-
-impl Summary {
-    fn of(account: &str, instance: &Instance) -> Result<Self, CallError> {
-        let id = required(instance.instance_id())?;
-        Ok(Self {
-            id: id.to_owned(),
-            phase: health::phase(instance).to_owned(),
-            spot_request: instance.spot_instance_request_id().map(str::to_owned),
-            resource: to_resource(account, id, instance),
-        })
-    }
-}
 
 pub(crate) async fn list(session: &Session, caller: &Caller) -> Result<Listing, CallError> {
     let mut listing = Listing::default();
@@ -54,9 +32,8 @@ pub(crate) async fn list(session: &Session, caller: &Caller) -> Result<Listing, 
     let statuses =
         zones::list(session, caller, &mut listing, |page| statuses(session, caller, page)).await;
     let statuses = listing.record(statuses).unwrap_or_default();
-    let statuses: HashMap<_, _> =
-        statuses.iter().filter_map(|one| Some((one.instance_id()?, one))).collect();
-    let has_spot = instances.iter().flatten().any(|instance| instance.spot_request.is_some());
+    let statuses: HashMap<_, _> = statuses.iter().map(|one| (one.id.as_str(), one)).collect();
+    let has_spot = instances.iter().any(|instance| instance.spot_request.is_some());
     let spot = if has_spot {
         listing.record(zones::all(&|page| spot(session, caller, page), None).await)
     } else {
@@ -70,41 +47,43 @@ pub(crate) async fn list(session: &Session, caller: &Caller) -> Result<Listing, 
     let now = session.transport.http.clock.now();
     listing.resources.reserve_exact(instances.len());
     for instance in instances {
-        let Summary { id, phase, spot_request, mut resource } = instance?;
-        let request = spot_request.map(|id| spot.as_ref().map(|all| all.get(id.as_str()).copied()));
+        let id = required(Some(&instance.id))?;
+        let request = instance
+            .spot_request
+            .as_deref()
+            .map(|id| spot.as_ref().map(|all| all.get(id).copied()));
         let request = request.unwrap_or(Ok(None)).map_err(|reason| (*reason).clone());
-        let status =
-            statuses.get(id.as_str()).copied().ok_or_else(|| listing.partial_error.clone());
-        resource.state =
-            resource.state.and_then(|life| state((&phase, life), status, request, now));
+        let status = statuses.get(id).copied().ok_or_else(|| listing.partial_error.clone());
+        let state = state(&instance, status, request, now);
         // EC2 lists terminated instances for another hour.
-        let is_over = phase == "terminated"
-            && resource.state.as_ref().is_ok_and(|state| state.status() == HealthStatus::Healthy);
-        listing.resources.extend((!is_over).then_some(resource));
+        let is_over = instance.phase == "terminated"
+            && state.as_ref().is_ok_and(|state| state.status() == HealthStatus::Healthy);
+        listing.resources.extend((!is_over).then(|| to_resource(&caller.account, instance, state)));
     }
     let times = statuses
         .values()
-        .flat_map(|status| status.events())
-        .flat_map(|event| [event.not_before(), event.not_after()]);
-    listing.due = times.flatten().map(time).filter(|at| *at > now).min();
+        .flat_map(|status| &status.events)
+        .flat_map(|event| [event.not_before, event.not_after]);
+    listing.due = times.flatten().filter(|at| *at > now).min();
     Ok(listing)
 }
 
 /// Combines state, status checks, scheduled events and Spot status. If `status` is missing, it holds the error, if
 /// known.
 fn state(
-    (phase, life): (&str, State),
+    instance: &Instance,
     status: Result<&InstanceStatus, Option<CallError>>,
     spot: Result<Option<&SpotInstanceRequest>, CallError>,
     now: WallTime,
 ) -> Result<State, CallError> {
+    let life = health::lifecycle(instance);
     let events = status
         .as_ref()
-        .map_or(&[][..], |status| status.events())
+        .map_or(&[][..], |status| &status.events)
         .iter()
         .map(|event| health::event(event, now));
     let events = events.fold(State::default(), State::and);
-    if phase != "running" {
+    if instance.phase != "running" {
         return Ok(life.and(events));
     }
     let status = status.map_err(|reason| {
@@ -112,7 +91,7 @@ fn state(
             CallError::new(ErrorClass::Transient, "status checks are not reported")
         })
     })?;
-    let mut under_way = status.events().iter().map(|event| health::event(event, now));
+    let mut under_way = status.events.iter().map(|event| health::event(event, now));
     // Status checks are expected to fail during a scheduled reboot.
     if let Some(maintenance) = under_way.find(|state| state.status() == HealthStatus::Maintenance) {
         return Ok(maintenance);
@@ -124,29 +103,30 @@ fn state(
     }
 }
 
-fn to_resource(account: &str, id: &str, instance: &Instance) -> CloudResource {
-    let state = Ok(health::lifecycle(instance));
-    let (tags, name) = tags_and_name(instance.tags(), id);
+fn to_resource(
+    account: &str,
+    instance: Instance,
+    state: Result<State, CallError>,
+) -> CloudResource {
+    let Instance { id, zone, tags, volumes, .. } = instance;
+    let name = display_name(&tags, &id);
     let mut resource =
-        CloudResource::new(Kind::Instance, Kind::Instance.id(account, id), &name, state);
-    let zone = instance.placement().and_then(|place| place.availability_zone()).unwrap_or_default();
-    resource.add_attribute("zone", zone);
-    resource.add_attribute("size", instance.instance_type().map_or("", |size| size.as_str()));
+        CloudResource::new(Kind::Instance, Kind::Instance.id(account, &id), name, state);
+    resource.add_attribute("zone", &zone);
+    resource.add_attribute("size", &instance.size);
     resource.set_provider_id(&format!("aws:///{zone}/{id}"));
-    let volumes =
-        instance.block_device_mappings().iter().filter_map(|device| device.ebs()?.volume_id());
-    resource.depends_on = volumes.map(|volume| Kind::Volume.id(account, volume)).collect();
+    resource.depends_on = volumes.iter().map(|volume| Kind::Volume.id(account, volume)).collect();
     resource.depends_on.sort();
-    let runs = health::phase(instance) == "running";
+    let runs = instance.phase == "running";
     resource.metric_target = runs.then(|| MetricTarget {
-        // The only platform that EC2 names is Windows.
-        class: if instance.platform().is_some() { "windows" } else { "instance" },
-        handle: id.to_owned(),
+        class: if instance.is_windows { "windows" } else { "instance" },
+        handle: id.clone(),
         has_peak: true,
         ..MetricTarget::default()
     });
     resource.usage = if runs { Usage::Used } else { Usage::Stopped };
-    (resource.tags, resource.billed_as) = (Some(tags), Some(id.to_owned()));
+    resource.tags = Some(tags);
+    resource.billed_as = Some(id);
     resource
 }
 
@@ -154,7 +134,7 @@ async fn instances(
     session: &Session,
     caller: &Caller,
     (token, zone): Page,
-) -> Result<(Vec<Result<Summary, CallError>>, Option<String>), CallError> {
+) -> Result<(Vec<Instance>, Option<String>), CallError> {
     let request = |config: &_| {
         Client::new(config)
             .describe_instances()
@@ -165,11 +145,7 @@ async fn instances(
             .set_filters(zone.clone())
             .send()
     };
-    let page = session.call(caller, (EC2, "DescribeInstances"), request).await?;
-    let found =
-        page.reservations.into_iter().flatten().filter_map(|reservation| reservation.instances);
-    let found = found.flatten().map(|instance| Summary::of(&caller.account, &instance));
-    Ok((found.collect(), page.next_token))
+    xml::page(session, caller, request).await
 }
 
 async fn statuses(
@@ -184,8 +160,7 @@ async fn statuses(
             .include_managed_resources(true);
         request.max_results(1_000).set_next_token(token.clone()).set_filters(zone.clone()).send()
     };
-    let page = session.call(caller, (EC2, "DescribeInstanceStatus"), request).await?;
-    Ok((page.instance_statuses.unwrap_or_default(), page.next_token))
+    xml::page(session, caller, request).await
 }
 
 async fn spot(

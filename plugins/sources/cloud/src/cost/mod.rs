@@ -88,7 +88,7 @@ async fn poll_export(cloud: &Arc<Cloud>, cost: &Cost) {
     loop {
         match catch_panic(read(cloud, cost, &mut deliveries)).await {
             Ok((book, dollars)) => {
-                let inventory = &mut *cloud.inventory.write();
+                let inventory = &mut *cloud.update_inventory();
                 let daily = CostEstimate { calls: 1.0, dollars }.daily(reread);
                 inventory.billing = BillingState {
                     is_enabled: true,
@@ -103,7 +103,7 @@ async fn poll_export(cloud: &Arc<Cloud>, cost: &Cost) {
                 warn!(source = cloud.settings.source, %error, "cannot read the billing export");
                 // A retry would read the same data, and each query may be billed.
                 let is_final = error.cause == ErrorClass::Permanent && cost.folder.is_none();
-                cloud.inventory.write().billing.error = Some(error);
+                cloud.update_inventory().billing.error = Some(error);
                 let delay = backoff.next_delay();
                 sleep(if is_final { reread } else { delay }).await;
                 continue;
@@ -151,7 +151,7 @@ async fn evaluate_budgets(cloud: &Arc<Cloud>, cost: &Cost) {
         return;
     }
     let (scope, mut evaluated) = (scope(&cloud.settings), None);
-    cloud.inventory.write().listings.entry(scope.clone()).or_default().is_polled = true;
+    cloud.update_inventory().listings.entry(scope.clone()).or_default().is_polled = true;
     loop {
         let today = Day::of(cloud.clock.now());
         let (bill, error) = {

@@ -34,7 +34,7 @@ pub(crate) fn handle_query(cloud: &Cloud, cost_query: &CostQuery) -> CostReport 
         CostQuery::Waste => (false, true),
     };
     let unlisted = needs_listings
-        && (inventory.is_starting() || inventory.items.values().any(TrackedResource::is_inherited));
+        && (inventory.is_starting() || inventory.items.values().any(|item| item.is_inherited()));
     let mut response = CostReport {
         has_export: books.is_enabled,
         last_day: bill.as_ref().and_then(|bill| bill.last_day),

@@ -73,16 +73,17 @@ impl TrackedResource {
     /// Updates the resource from a listing. Returns true if it may have changed.
     pub(super) fn listed(
         &mut self,
-        spec: ResourceSpec,
+        spec: Arc<ResourceSpec>,
         resource: CloudResource,
         ttl: Duration,
     ) -> bool {
-        let mut has_changed = *self.spec != spec
-            || self.listing_metrics != resource.metrics
+        let mut has_changed = self.listing_metrics != resource.metrics
             || self.billed_as != resource.billed_as
             || self.billed_with != resource.billed_with;
-        if has_changed {
-            self.spec = Arc::new(spec);
+        // An unchanged spec stays, because the shard shares it.
+        if self.spec != spec {
+            self.spec = spec;
+            has_changed = true;
         }
         (self.missing, self.listing_metrics, self.billed_as, self.usage) =
             (0, resource.metrics, resource.billed_as, resource.usage);
@@ -128,6 +129,7 @@ impl TrackedResource {
     /// Stores a queried metric; `None` removes it.
     pub(super) fn set_reading(&mut self, name: &'static str, value: Option<f64>, until: Instant) {
         self.readings.retain(|(known, ..)| *known != name);
+        self.readings.reserve_exact(usize::from(value.is_some()));
         self.readings.extend(value.map(|value| (name, value, until)));
     }
 

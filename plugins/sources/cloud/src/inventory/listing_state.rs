@@ -87,6 +87,11 @@ impl ListingState {
         }
     }
 
+    /// Returns the start and the length of the time within which the listing must respond.
+    pub(super) fn validity(&self, ttl: Duration) -> (Instant, Duration) {
+        self.responded_at.map_or((self.began, ttl.min(FIRST_RESPONSE_TIMEOUT)), |at| (at, ttl))
+    }
+
     /// Computes the current feed status. `inactive_reason` gives the reason if no task polls the listing.
     pub(super) fn current_status(
         &self,
@@ -94,8 +99,7 @@ impl ListingState {
         ttl: Duration,
         inactive_reason: impl FnOnce() -> String,
     ) -> FeedState {
-        let (since, limit) =
-            self.responded_at.map_or((self.began, ttl.min(FIRST_RESPONSE_TIMEOUT)), |at| (at, ttl));
+        let (since, limit) = self.validity(ttl);
         // An empty listing may be polled infrequently.
         let has_nothing_to_lose = self.responded_at.is_some() && self.members.is_empty();
         if has_nothing_to_lose {

@@ -29,7 +29,8 @@ const MASS_REMOVAL_THRESHOLD: usize = 5;
 /// Resources, listings, accounts and billing data of a source.
 #[derive(Debug, Default)]
 pub(crate) struct Inventory {
-    pub(crate) items: HashMap<ResourceId, TrackedResource>,
+    /// Boxed, because up to half of the table is empty.
+    pub(crate) items: HashMap<ResourceId, Box<TrackedResource>>,
     pub(crate) listings: BTreeMap<Scope, ListingState>,
     retired: BTreeSet<String>,
     /// The accounts, once discovered, each with the result of the last discovery of its scopes.
@@ -47,7 +48,7 @@ impl Inventory {
     pub(crate) fn apply_listing(
         &mut self,
         scope: &Scope,
-        found: Vec<(ResourceSpec, CloudResource)>,
+        found: Vec<(Arc<ResourceSpec>, CloudResource)>,
         (error, has_all): (Option<CallError>, bool),
         ttl: Duration,
     ) {
@@ -61,7 +62,7 @@ impl Inventory {
             let tracked_resource = self
                 .items
                 .entry(id.clone())
-                .or_insert_with(|| TrackedResource::new(Arc::new(spec.clone())));
+                .or_insert_with(|| Box::new(TrackedResource::new(Arc::clone(&spec))));
             if tracked_resource.listed(spec, resource, ttl) {
                 self.changed.insert(id.clone());
             }
@@ -109,7 +110,7 @@ impl Inventory {
         let tracked_resource = self
             .items
             .entry(row.id().clone())
-            .or_insert_with(|| TrackedResource::new(Arc::clone(&row.spec)));
+            .or_insert_with(|| Box::new(TrackedResource::new(Arc::clone(&row.spec))));
         listing_state.inherited_rounds.extend(tracked_resource.inherit(row, until));
         listing_state.members.insert(row.id().clone());
     }
@@ -165,6 +166,14 @@ impl Inventory {
             self.feeds_changed |= feed_state != listing_state.status;
             listing_state.status = feed_state;
         }
+    }
+
+    /// Returns the time until which no feed's status changes through time alone.
+    pub(crate) fn next_expiry(&self, ttl: Duration) -> Instant {
+        let now = Instant::now();
+        let validities = self.listings.values().map(|listing_state| listing_state.validity(ttl));
+        let expiries = validities.map(|(since, limit)| since + limit);
+        expiries.filter(|at| *at > now).min().unwrap_or(now + ttl)
     }
 
     /// Returns true if the scope's account has any resources in its region.

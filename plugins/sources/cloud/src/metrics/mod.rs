@@ -16,7 +16,7 @@ use model::{
     cost::{Day, rounded},
 };
 use parking_lot::Mutex;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 use tokio_util::task::AbortOnDropHandle;
 
 use self::{batch::Batch, plan::DAY};
@@ -37,7 +37,8 @@ use crate::{
 
 /// A value stays valid for this many periods.
 const VALID_PERIODS: u32 = 3;
-const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// Listings tend to finish together, so the plan is computed this long after the first.
+const DEBOUNCE: Duration = Duration::from_secs(1);
 /// The plan needs all resources. A hanging listing delays the first round by at most this long.
 const FIRST_PLAN_TIMEOUT: Duration = Duration::from_secs(120);
 /// Maximum backoff for a failed batch, which is retried if it was free or the budget allows.
@@ -100,10 +101,14 @@ pub(crate) async fn run(cloud: &Arc<Cloud>) {
         BTreeMap::<(Scope, Round), (WallTime, Option<AbortOnDropHandle<()>>)>::new(),
     );
     let mut has_planned = false;
+    let mut updated = cloud.updated.subscribe();
+    let mut next_round = Duration::ZERO;
     loop {
-        sleep(POLL_INTERVAL).await;
+        drop(timeout(next_round, updated.changed()).await);
+        sleep(DEBOUNCE).await;
         let (mut inventory, now) = (cloud.inventory.write(), cloud.clock.now());
         if cloud.is_dry_run() || inventory.is_starting() && began.elapsed() < FIRST_PLAN_TIMEOUT {
+            next_round = FIRST_PLAN_TIMEOUT.saturating_sub(began.elapsed());
             continue;
         }
         let plan = plan(cloud, &inventory);
@@ -114,6 +119,9 @@ pub(crate) async fn run(cloud: &Arc<Cloud>) {
             inventory.items.values_mut().for_each(|item| item.expire(until));
         }
         let rounds = [(Round::Means, plan.period), (Round::Peaks, plan.has_peaks.then_some(DAY))];
+        let remaining =
+            |period| period - Duration::from_millis(now.0.unsigned_abs() % Millis::of(period).0);
+        next_round = remaining(plan.period.unwrap_or(DAY)).min(remaining(DAY));
         for (scope, listing_state) in
             inventory.listings.iter().filter(|(_, listing_state)| listing_state.is_available())
         {
@@ -215,7 +223,8 @@ async fn read_batch(
             && cloud.spend.charge(cloud, -dollars).is_ok();
         (reason, !is_refunded)
     })?;
-    let (until, mut inventory) = (Instant::now() + period * VALID_PERIODS, cloud.inventory.write());
+    let (until, mut inventory) =
+        (Instant::now() + period * VALID_PERIODS, cloud.update_inventory());
     for (id, name, value) in batch.readings(&points) {
         // A value that an incomplete response omits stays until it expires.
         if value.is_some() || partial_error.is_none() {

@@ -21,7 +21,9 @@ async fn daily(usd_per_day: f64) -> Fixture {
 async fn set_day(fixture: &Fixture, day: u8) -> usize {
     fixture.provider.measured.store(0, Relaxed);
     fixture.source.cloud.clock.observe_date(&format!("{day} Jan 2999 12:00:00 GMT"));
-    sleep(POLL_INTERVAL * 2).await;
+    // The date arrives with a response, which also updates the inventory.
+    drop(fixture.source.cloud.update_inventory());
+    sleep(DEBOUNCE * 2).await;
     fixture.provider.measured.load(Relaxed)
 }
 
