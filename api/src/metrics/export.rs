@@ -9,14 +9,14 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use futures_util::{Stream, TryStreamExt, stream};
-use model::HealthStatus;
+use model::{HealthStatus, ResourceSpec};
 use raft::{Consistency, ListQuery, Page, ReadError, Row, Shards};
 
 use super::{
     OPENMETRICS, PLAIN, RESOURCE_HEALTH, RESOURCE_METRIC,
-    labels::labels,
+    labels::LabelNames,
     plain::{self, Plain},
-    text::{EOF, family, sample},
+    text::{EOF, family, label, push},
 };
 use crate::{
     access::RequestContext,
@@ -101,7 +101,8 @@ impl Export {
         if !std::mem::replace(&mut self.pass.begun, true) {
             head(&mut out, self.pass.family);
         }
-        page.rows.iter().for_each(|row| samples(&mut out, self.pass.family, row));
+        let mut shared = SharedLabels::default();
+        page.rows.iter().for_each(|row| samples(&mut out, self.pass.family, row, &mut shared));
         self.list_query.after = page.next;
         if self.list_query.after.is_none() {
             self.pass = Pass { family: self.pass.family.next(), begun: false };
@@ -132,43 +133,68 @@ fn head(out: &mut String, of: Family) {
     }
 }
 
-fn samples(out: &mut String, of: Family, row: &Row) {
+fn samples(out: &mut String, of: Family, row: &Row, shared: &mut SharedLabels) {
     match of {
-        Family::Health => health(out, row),
-        Family::Metrics => metrics(out, row),
+        Family::Health => health(out, row, shared),
+        Family::Metrics => metrics(out, row, shared),
         Family::Done => {}
     }
 }
 
-fn health(out: &mut String, row: &Row) {
+fn health(out: &mut String, row: &Row, shared: &mut SharedLabels) {
     let spec = &row.resource.spec;
-    let own = labels(&spec.labels);
+    let description = [
+        ("name", spec.name.as_str()),
+        ("namespace", spec.namespace.as_deref().unwrap_or_default()),
+        ("cluster_id", spec.cluster_id.as_deref().unwrap_or_default()),
+        ("region", spec.region.as_deref().unwrap_or_default()),
+    ];
+    shared.set(RESOURCE_HEALTH, spec, &description);
+    let current = row.resource.status();
     for status in HealthStatus::ALL {
-        let mut labels = vec![
-            ("resource_id", spec.id.as_str()),
-            ("resource_type", spec.resource_type.as_str()),
-            ("name", spec.name.as_str()),
-            ("namespace", spec.namespace.as_deref().unwrap_or_default()),
-            ("cluster_id", spec.cluster_id.as_deref().unwrap_or_default()),
-            ("region", spec.region.as_deref().unwrap_or_default()),
-            // A state set uses the metric's name as the label for its states.
-            (RESOURCE_HEALTH, status.as_str()),
-        ];
-        labels.extend(own.iter().map(|(name, value)| (name.as_str(), *value)));
-        sample(out, RESOURCE_HEALTH, &labels, u8::from(row.resource.status() == status));
+        // A state set uses the metric's name as the label for its states.
+        shared.write_series(out, RESOURCE_HEALTH, status.as_str());
+        out.push_str(if status == current { " 1\n" } else { " 0\n" });
     }
 }
 
-fn metrics(out: &mut String, row: &Row) {
-    let spec = &row.resource.spec;
-    let own = labels(&spec.labels);
+fn metrics(out: &mut String, row: &Row, shared: &mut SharedLabels) {
+    shared.set(RESOURCE_METRIC, &row.resource.spec, &[]);
     for (metric, value) in row.resource.state.metrics.iter() {
-        let mut labels = vec![
-            ("resource_id", spec.id.as_str()),
-            ("resource_type", spec.resource_type.as_str()),
-            ("metric", metric),
-        ];
-        labels.extend(own.iter().map(|(name, value)| (name.as_str(), *value)));
-        sample(out, RESOURCE_METRIC, &labels, value);
+        shared.write_series(out, "metric", metric);
+        push(out, format_args!(" {value}\n"));
+    }
+}
+
+/// The series of one resource and family differ in a single label, so the text around it is formatted once.
+#[derive(Default)]
+struct SharedLabels {
+    before: String,
+    after: String,
+    names: LabelNames,
+}
+
+impl SharedLabels {
+    fn set(&mut self, family: &str, spec: &ResourceSpec, description: &[(&str, &str)]) {
+        family.clone_into(&mut self.before);
+        self.before.push('{');
+        let identity =
+            [("resource_id", spec.id.as_str()), ("resource_type", spec.resource_type.as_str())];
+        for (name, text) in identity.iter().chain(description) {
+            label(&mut self.before, name, text);
+            self.before.push(',');
+        }
+        self.after.clear();
+        for (name, (_, text)) in self.names.of(&spec.labels).iter().zip(spec.labels.iter()) {
+            self.after.push(',');
+            label(&mut self.after, name, text);
+        }
+        self.after.push('}');
+    }
+
+    fn write_series(&self, out: &mut String, name: &str, text: &str) {
+        out.push_str(&self.before);
+        label(out, name, text);
+        out.push_str(&self.after);
     }
 }

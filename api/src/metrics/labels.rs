@@ -4,6 +4,24 @@ use std::collections::BTreeMap;
 
 use model::Labels;
 
+/// Caches the label names of the previous resource. In the order of their ids, most have the same keys.
+#[derive(Default)]
+pub(super) struct LabelNames {
+    previous: Labels,
+    names: Vec<String>,
+}
+
+impl LabelNames {
+    /// Returns the names that [`labels`] returns.
+    pub(super) fn of(&mut self, own: &Labels) -> &[String] {
+        if !own.iter().map(|(key, _)| key).eq(self.previous.iter().map(|(key, _)| key)) {
+            self.names = labels(own).into_iter().map(|(name, _)| name).collect();
+            self.previous.clone_from(own);
+        }
+        &self.names
+    }
+}
+
 /// Returns `label_NAME` and the value for each label. Names that collide get a numeric suffix, as in
 /// kube-state-metrics.
 pub(super) fn labels(labels: &Labels) -> Vec<(String, &str)> {
@@ -30,6 +48,15 @@ fn name(key: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn cached_names_follow_the_keys() {
+        let mut names = LabelNames::default();
+        for key in ["a", "a", "b"] {
+            let own: Labels = [(key, "x".into())].into_iter().collect();
+            assert_eq!(names.of(&own), [format!("label_{key}")]);
+        }
+    }
 
     #[test]
     fn colliding_label_names_get_a_suffix() {

@@ -12,11 +12,9 @@ pub(super) fn family(out: &mut String, name: &str, kind: &str, help: &str) {
 /// Writes one sample.
 pub(super) fn sample(out: &mut String, name: &str, labels: &[(&str, &str)], value: impl Display) {
     out.push_str(name);
-    for (n, (label, text)) in labels.iter().enumerate() {
+    for (n, (name, text)) in labels.iter().enumerate() {
         out.push(if n == 0 { '{' } else { ',' });
-        push(out, format_args!("{label}=\""));
-        escape(out, text);
-        out.push('"');
+        label(out, name, text);
     }
     if !labels.is_empty() {
         out.push('}');
@@ -24,11 +22,22 @@ pub(super) fn sample(out: &mut String, name: &str, labels: &[(&str, &str)], valu
     push(out, format_args!(" {value}\n"));
 }
 
+/// Writes one label, without a separator.
+pub(super) fn label(out: &mut String, name: &str, text: &str) {
+    out.push_str(name);
+    out.push_str("=\"");
+    escape(out, text);
+    out.push('"');
+}
+
 /// End marker. Scrapers discard an exposition without it.
 pub(super) const EOF: &str = "# EOF\n";
 
 /// Escapes backslashes, quotes and line breaks, the only characters that the format escapes.
 fn escape(out: &mut String, text: &str) {
+    if !text.bytes().any(|byte| matches!(byte, b'\\' | b'"' | b'\n')) {
+        return out.push_str(text);
+    }
     for c in text.chars() {
         match c {
             '\\' => out.push_str("\\\\"),
@@ -39,7 +48,7 @@ fn escape(out: &mut String, text: &str) {
     }
 }
 
-fn push(out: &mut String, text: fmt::Arguments<'_>) {
+pub(super) fn push(out: &mut String, text: fmt::Arguments<'_>) {
     out.write_fmt(text).expect("writing to a String cannot fail");
 }
 
