@@ -1,8 +1,10 @@
 //! Benchmark 15: the cost of discovering 10,000 instances in 20 AWS accounts and fetching one metric for each, compared
 //! with yet-another-cloudwatch-exporter on the same API responses.
 //!
-//! moto takes minutes to produce these responses, so a first run of each side records them and the measured pairs get
-//! them replayed without delay.
+//! moto is slow, so a first run of each side records its responses for one account. The measured pairs get a copy of
+//! them for each account, without delay.
+//!
+//! Invariant: neither side is polled while it works, since that would charge the slower side for more scrapes.
 
 use std::{
     fs,
@@ -26,7 +28,7 @@ use crate::{
     plan::{Plan, Side},
     ports::free_port,
     process::Process,
-    report::{Outcome, Row},
+    report::{Outcome, Row, Target},
 };
 
 pub(super) const BENCH: Bench = Bench {
@@ -38,15 +40,21 @@ pub(super) const BENCH: Bench = Bench {
 
 const ACCOUNTS: usize = 20;
 const REGION: &str = "eu-west-1";
-const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(1_200);
-const POLL_INTERVAL: Duration = Duration::from_millis(200);
+const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(300);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// A side has finished once it is idle for this long, which exceeds the delays with which a node batches its writes.
+const IDLE_TIME: Duration = Duration::from_secs(1);
+/// A process is idle if it uses at most one tick of the kernel's accounting, 10 ms, per poll.
+const IDLE_CPU_SECONDS: f64 = 0.015;
+/// The longest wait for an idle process.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 /// CloudWatch's price per series, times the number of polls per day.
 const USD_PER_DAY: f64 = 0.01 / 1_000.0 * 288.0;
 
 /// Results of one side in one pair, measured from process start.
 struct DiscoveryResults {
-    /// Seconds until all instances were discovered, and until each had its metric.
-    seconds: [f64; 2],
+    /// Seconds until each instance had its metric.
+    seconds: f64,
     cpu_seconds: f64,
     bytes: u64,
     count: CallCounts,
@@ -57,13 +65,15 @@ async fn run(plan: &Plan) -> Result<Outcome> {
         (Clouds::start(Clouds::available().await?).await?, component::find("yace").await?);
     let accounts: Vec<String> = (1..=ACCOUNTS).map(|n| format!("1000000000{n:02}")).collect();
     let each = if plan.quick { 25 } else { 500 };
-    for account in &accounts {
-        plan.progress(&format!("15 clouds: creating {each} instances in {account}"));
-        fill(&clouds, account, each).await?;
-    }
+    plan.progress(&format!("15 clouds: creating {each} instances"));
+    fill(&clouds, &accounts[0], each).await?;
+    let all = each * ACCOUNTS;
+    let roles: Vec<Value> = accounts.iter().map(|account| role(account)).collect();
+    plan.progress("15 clouds: recording");
     clouds.proxy.record();
-    let (all, roles): (_, Vec<Value>) =
-        (each * ACCOUNTS, accounts.iter().map(|account| role(account)).collect());
+    ours(plan, &clouds, &roles[..1], each).await?;
+    exporter(plan, (&clouds, &peer), &roles[..1], each).await?;
+    clouds.proxy.copy_account(&accounts[0]);
     let mut measured = [Vec::new(), Vec::new()];
     for (pair, order) in std::iter::once((0, [Side::Ours, Side::Peer]))
         .chain(plan.pairs().map(|(pair, order)| (pair + 1, order)))
@@ -71,7 +81,7 @@ async fn run(plan: &Plan) -> Result<Outcome> {
         for side in order {
             plan.progress(&format!(
                 "15 clouds: {}, {side:?}",
-                if pair == 0 { "recording".to_owned() } else { format!("pair {pair}") }
+                if pair == 0 { "copying".to_owned() } else { format!("pair {pair}") }
             ));
             let results = match side {
                 Side::Ours => ours(plan, &clouds, &roles, all).await?,
@@ -111,21 +121,12 @@ async fn ours(
         &clouds.environment(),
     )
     .await?;
+    let url = format!("http://{}/metrics/resources", node.address());
+    let results = measure(clouds, node.process()?, started_at, (&url, "cpu_usage"), all).await?;
     let healthy = "resource_type=\"CLOUD_INSTANCE\",health_status=\"HEALTHY\"";
-    let known = until(started_at, all, async || {
-        Ok(node.client().metrics().await?.sum("bellwether_resources", healthy) as usize)
-    })
-    .await?;
-    let measured = async || {
-        let text = reqwest::get(format!("http://{}/metrics/resources", node.address()))
-            .await?
-            .text()
-            .await?;
-        Ok(text.lines().filter(|line| line.contains("cpu_usage") && !line.starts_with('#')).count())
-    };
-    // Scraping all rows costs CPU time, so wait until the last batch has been requested.
-    until(started_at, all, async || Ok(usize::try_from(clouds.proxy.count().series)?)).await?;
-    collect_results(clouds, node.process()?, [known, until(started_at, all, measured).await?])
+    let healthy = node.client().metrics().await?.sum("bellwether_resources", healthy) as usize;
+    ensure!(healthy == all, "only {healthy} of {all} instances are healthy");
+    Ok(results)
 }
 
 async fn exporter(
@@ -151,46 +152,51 @@ async fn exporter(
     ]);
     let (_, started_at) = (clouds.proxy.take_count(), Instant::now());
     let process = Process::start("yace", &mut command, &directory.path().join("log"))?;
-    let measured = async || {
-        let text = reqwest::get(format!("http://127.0.0.1:{port}/metrics")).await?.text().await?;
-        Ok(text
-            .lines()
-            .filter(|line| {
-                line.starts_with("aws_ec2_cpuutilization_average") && line.ends_with(" 42")
-            })
-            .count())
-    };
-    // The exporter exposes no metrics until it has all of them.
-    collect_results(clouds, &process, [until(started_at, all, measured).await?; 2])
+    let url = format!("http://127.0.0.1:{port}/metrics");
+    measure(clouds, &process, started_at, (&url, "aws_ec2_cpuutilization_average"), all).await
 }
 
-fn collect_results(
+/// Waits until a side has requested `all` series and is idle, and then scrapes it to verify that it has their values.
+async fn measure(
     clouds: &Clouds,
     process: &Process,
-    seconds: [f64; 2],
+    started_at: Instant,
+    (url, metric): (&str, &str),
+    all: usize,
 ) -> Result<DiscoveryResults> {
-    Ok(DiscoveryResults {
-        seconds,
-        cpu_seconds: process.resource_usage()?.cpu_seconds,
-        bytes: process.proportional_bytes()?,
-        count: clouds.proxy.take_count(),
-    })
+    let complete = async || {
+        let requested = usize::try_from(clouds.proxy.count().series)?;
+        ensure!(requested >= all, "{requested} of {all} series were requested");
+        let seconds = (idle_since(process).await? - started_at).as_secs_f64();
+        let text = reqwest::get(url).await?.text().await?;
+        let cpu_seconds = process.resource_usage()?.cpu_seconds;
+        let bytes = process.proportional_bytes()?;
+        let found =
+            text.lines().filter(|line| line.ends_with(" 42") && line.contains(metric)).count();
+        ensure!(found >= all, "{found} of {all} instances have their metric");
+        Ok(DiscoveryResults { seconds, cpu_seconds, bytes, count: clouds.proxy.take_count() })
+    };
+    Wait::up_to(DISCOVERY_TIMEOUT)
+        .every(POLL_INTERVAL)
+        .until("all have their metric", complete)
+        .await
 }
 
-/// Polls until `count` reaches `all`, and returns the seconds since `started_at`.
-async fn until(
-    started_at: Instant,
-    all: usize,
-    call_counts: impl AsyncFn() -> Result<usize>,
-) -> Result<f64> {
-    let complete = async || {
-        let count = call_counts().await?;
-        ensure!(count >= all, "{count} of {all}");
-        Ok(())
-    };
-    let wait = Wait::up_to(DISCOVERY_TIMEOUT.saturating_sub(started_at.elapsed()));
-    wait.every(POLL_INTERVAL).until("the count is complete", complete).await?;
-    Ok(started_at.elapsed().as_secs_f64())
+/// Waits until a process has been idle for [`IDLE_TIME`], and returns when it was last busy.
+async fn idle_since(process: &Process) -> Result<Instant> {
+    let began = Instant::now();
+    let mut busy_at = began;
+    let mut used = process.resource_usage()?.cpu_seconds;
+    while busy_at.elapsed() < IDLE_TIME {
+        ensure!(began.elapsed() < IDLE_TIMEOUT, "the process is still busy after {IDLE_TIMEOUT:?}");
+        tokio::time::sleep(POLL_INTERVAL).await;
+        let cpu_seconds = process.resource_usage()?.cpu_seconds;
+        if cpu_seconds - used > IDLE_CPU_SECONDS {
+            busy_at = Instant::now();
+        }
+        used = cpu_seconds;
+    }
+    Ok(busy_at)
 }
 
 #[expect(clippy::cast_precision_loss, reason = "counts are far below 2^53")]
@@ -200,10 +206,11 @@ fn outcome([ours, peers]: &[Vec<DiscoveryResults>; 2], all: usize) -> Outcome {
             .samples(ours.iter().map(of).collect(), peers.iter().map(of).collect())
     };
     let rows = vec![
-        row("s until all are discovered", |results| results.seconds[0]),
-        row("s until all have their metric", |results| results.seconds[1]),
-        row("CPU s until then", |results| results.cpu_seconds),
-        row("PSS MiB", |results| results.bytes as f64 / 1_048_576.0),
+        row("s until all have their metric", |results| results.seconds),
+        row("CPU s, with one scrape", |results| results.cpu_seconds)
+            .target(Target::RatioAtMost(1.5)),
+        row("PSS MiB", |results| results.bytes as f64 / 1_048_576.0)
+            .target(Target::RatioAtMost(1.5)),
         row("calls forwarded to moto", |results| results.count.fresh as f64),
         row("calls", |results| results.count.calls.values().sum::<u64>() as f64),
         row("USD/day for one metric every 5 min", |results| {

@@ -17,6 +17,7 @@ use harness::kubernetes::{ControlPlane, Part};
 use self::{cluster::Cluster, state_metrics::StateMetrics, updates::Change};
 use super::{Bench, ours};
 use crate::{
+    load::Load,
     plan::{Plan, Side, size},
     process::Process,
     report::Outcome,
@@ -46,8 +47,12 @@ struct WatchResults {
     bytes: u64,
 }
 
-/// Median and p99 latency until an update is visible, in milliseconds.
-struct Delay([f64; 2]);
+/// Latencies until an update is visible.
+struct Delay {
+    alone: Load,
+    /// While other pods change at the rate at which CPU is measured, so that the node batches its writes.
+    under_churn: Load,
+}
 
 /// Results of both sides.
 #[derive(Default)]
@@ -160,8 +165,8 @@ async fn measure(
     }
     let synced = started_at.elapsed().as_secs_f64();
     let mut cpu_ms = [0.0; Change::ALL.len()];
+    tokio::time::sleep(SETTLE).await;
     for (change, cost) in Change::ALL.into_iter().zip(&mut cpu_ms) {
-        tokio::time::sleep(SETTLE).await;
         let before = process.resource_usage()?.cpu_seconds;
         let updates = updates::make(plan, cluster, change).await?;
         tokio::time::sleep(SETTLE).await;

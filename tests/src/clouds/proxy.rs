@@ -15,6 +15,7 @@ use axum::{
     http::{HeaderMap, Method, Uri},
 };
 use parking_lot::Mutex;
+use regex::bytes::Regex;
 use serde_json::json;
 use tokio::{net::TcpListener, sync::watch};
 use tokio_util::task::AbortOnDropHandle;
@@ -71,6 +72,8 @@ struct State {
     issued: HashMap<String, (Cloud, String)>,
     expired: HashSet<String>,
     recorded: Option<HashMap<String, CloudResponse>>,
+    /// See [`Proxy::copy_account`].
+    original_account: Option<String>,
 }
 
 impl Proxy {
@@ -129,6 +132,12 @@ impl Proxy {
     pub fn record(&self) {
         self.shared.state.lock().recorded.get_or_insert_default();
     }
+
+    /// Gives every other AWS account a copy of the responses that were recorded for this one, with ids of its own. The
+    /// accounts must differ in their last two digits.
+    pub fn copy_account(&self, account: &str) {
+        self.shared.state.lock().original_account = Some(account.to_owned());
+    }
 }
 
 impl Shared {
@@ -179,6 +188,9 @@ impl Shared {
             self.state.lock().recorded.as_ref().and_then(|recorded| recorded.get(&key))
         {
             return response.clone();
+        }
+        if let Some(response) = self.state.lock().copy_response(request, &key) {
+            return response;
         }
         let response = self
             .fresh(request)
@@ -266,6 +278,22 @@ impl State {
         let account = self.issued.get(request.credential()).map_or("", |(_, account)| account);
         let program = request.header("user-agent").split('/').next().unwrap_or_default();
         format!("{program} {account} {} {action} {what}", request.uri)
+    }
+
+    /// Records and returns the original account's response to the same call, with the caller's ids.
+    fn copy_response(&mut self, request: &CloudRequest, key: &str) -> Option<CloudResponse> {
+        let original = self.original_account.as_deref()?;
+        let (_, account) = self.issued.get(request.credential())?;
+        let recorded = self.recorded.as_mut()?;
+        let mut response = recorded.get(&key.replace(account, original))?.clone();
+        // The lengths stay the same, because CBOR encodes them.
+        let own_id = format!("${{1}}{}${{2}}", account.get(10..)?);
+        let ids = Regex::new("(i-|vol-)[0-9a-f]{2}([0-9a-f]{6})").ok()?;
+        let body = ids.replace_all(&response.body, own_id.as_bytes());
+        let body = Regex::new(original).ok()?.replace_all(&body, account.as_bytes()).into_owned();
+        response.body = body.into();
+        recorded.insert(key.to_owned(), response.clone());
+        Some(response)
     }
 
     fn note_key(&mut self, request: &CloudRequest, response: &CloudResponse) {

@@ -1,6 +1,6 @@
 //! Result rows and notes of benchmark 11.
 
-use super::{Measured, WatchResults, cluster::PODS_PER_NODE};
+use super::{Delay, Measured, WatchResults, cluster::PODS_PER_NODE};
 use crate::{
     component::Missing,
     report::{Outcome, Row, Target},
@@ -23,8 +23,8 @@ pub(super) fn outcome(measured: &Measured, missing: Option<&Missing>) -> Outcome
     };
     #[expect(clippy::cast_precision_loss, reason = "bytes of memory are far below 2^53")]
     let mib = |results: &WatchResults, _| results.bytes as f64 / KIB / KIB;
-    let delay = |metric: &str, n: usize| {
-        let samples = delays.iter().map(|delay| delay.0[n]).collect();
+    let delay = |metric: &str, of: fn(&Delay) -> f64| {
+        let samples = delays.iter().map(of).collect();
         Row::new(workload.as_str(), metric).samples(samples, Vec::new())
     };
     let rows = vec![
@@ -35,8 +35,15 @@ pub(super) fn outcome(measured: &Measured, missing: Option<&Missing>) -> Outcome
             .target(Target::RatioAtMost(1.0)),
         row("CPU ms per 1,000 evictions and recoveries", &|results, _| results.cpu_ms[1])
             .target(Target::RatioAtMost(1.0)),
-        delay("ms from an update to its health over REST, p50", 0),
-        delay("ms from an update to its health over REST, p99", 1).target(Target::AtMost(1_000.0)),
+        delay("ms from an update to its health over REST, p50", |delay| {
+            delay.alone.quantile_ms(0.5)
+        }),
+        delay("ms from an update to its health over REST, p99", |delay| {
+            delay.alone.quantile_ms(0.99)
+        })
+        .target(Target::AtMost(1_000.0)),
+        delay("the same beside 200 updates/s, p99", |delay| delay.under_churn.quantile_ms(0.99))
+            .target(Target::AtMost(1_000.0)),
     ];
     let not_run = |row: Row| match missing {
         Some(why) => row.not_run(why.to_string()),

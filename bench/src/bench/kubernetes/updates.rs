@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use super::{Delay, cluster::Cluster};
 use crate::{
     bench::http::Connection,
-    load::{Client, Pace, drive},
+    load::{Client, Load, Pace, drive},
     plan::Plan,
 };
 
@@ -20,7 +20,6 @@ const UPDATES_PER_SECOND: f64 = 200.0;
 const WINDOW: Duration = Duration::from_secs(10);
 /// Rate of the updates that are polled for until they are visible.
 const WATCHED_PER_SECOND: f64 = 20.0;
-const WATCH_WINDOW: Duration = Duration::from_secs(20);
 const VISIBILITY_TIMEOUT: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
@@ -75,15 +74,21 @@ pub(super) async fn visibility_delay(
     cluster: &Cluster,
     address: &str,
 ) -> Result<Delay> {
+    let alone = watch_updates(plan, cluster, address).await?;
+    let churn = make(plan, cluster, Change::Readiness);
+    let (under_churn, _) = tokio::try_join!(watch_updates(plan, cluster, address), churn)?;
+    Ok(Delay { alone, under_churn })
+}
+
+/// Updates other pods than [`make`] does, and polls until each update is visible.
+async fn watch_updates(plan: &Plan, cluster: &Cluster, address: &str) -> Result<Load> {
     let mut clients = Vec::new();
-    for n in 0..CLIENTS {
+    for n in CLIENTS..2 * CLIENTS {
         let updates = Updates::new(cluster, n, Change::Eviction);
         let ids = (0..PODS).map(|pod| cluster.id(n * PODS + pod)).collect();
         clients.push(PollingClient { updates, ids, node: Connection::open(address).await? });
     }
-    let (pace, span) = (Pace::Open(WATCHED_PER_SECOND), plan.span(WATCH_WINDOW));
-    let load = drive(clients, pace, Duration::ZERO, span).await?;
-    Ok(Delay([0.5, 0.99].map(|quantile| load.quantile_ms(quantile))))
+    drive(clients, Pace::Open(WATCHED_PER_SECOND), Duration::ZERO, plan.span(WINDOW)).await
 }
 
 /// A client of the API server.
