@@ -25,6 +25,12 @@ pub(crate) struct SeriesSnapshot {
 }
 
 impl Head {
+    /// Takes the samples, and leaves room for as many series, so that the next head is not copied as it grows.
+    pub(crate) fn take(&mut self) -> Self {
+        let floats = Vec::with_capacity(self.floats.len());
+        std::mem::replace(self, Self { floats, ..Self::default() })
+    }
+
     pub(crate) fn push(&mut self, id: u32, time: i64, value: f64) {
         if self.floats.len() <= id as usize {
             self.floats.resize_with(id as usize + 1, row::Rows::default);

@@ -2,8 +2,13 @@
 //!
 //! Invariant: series ids are valid only within this process. Files identify series by their labels.
 
-use std::{collections::HashMap, ops::RangeInclusive};
+use std::{
+    collections::HashMap,
+    hash::{BuildHasher, RandomState},
+    ops::RangeInclusive,
+};
 
+use hashbrown::HashTable;
 use roaring::{MultiOps, RoaringBitmap};
 
 use crate::{Labels, LabelsRef, Matcher};
@@ -18,7 +23,9 @@ pub(crate) type Values = HashMap<Box<str>, RoaringBitmap>;
 /// Maps labels to series ids, and label values to postings lists.
 #[derive(Debug, Default)]
 pub(crate) struct Index {
-    ids: HashMap<Labels, u32>,
+    /// Ids by the hash of their labels. A map with the labels as keys would be five times as large.
+    ids: HashTable<u32>,
+    hasher: RandomState,
     entries: Vec<SeriesEntry>,
     free: Vec<u32>,
     pub(crate) postings: HashMap<Box<str>, Values>,
@@ -35,9 +42,15 @@ pub(crate) struct SeriesEntry {
     pub(crate) last: i64,
     /// The series that was last appended after this one. Only a hint.
     next: u32,
+    /// The hash of the labels, so that the table of ids grows without reading them.
+    hash: u32,
 }
 
 impl SeriesEntry {
+    fn new(labels: Labels, hash: u32) -> Self {
+        Self { labels, first: i64::MAX, last: i64::MIN, next: 0, hash }
+    }
+
     pub(crate) fn overlaps(&self, range: &RangeInclusive<i64>) -> bool {
         self.first <= self.last && self.first <= *range.end() && self.last >= *range.start()
     }
@@ -49,7 +62,15 @@ impl Index {
     }
 
     pub(crate) fn find(&self, labels: LabelsRef<'_>) -> Option<u32> {
-        self.ids.get(labels.0).copied()
+        self.find_hashed(labels, self.hash(labels))
+    }
+
+    fn hash(&self, labels: LabelsRef<'_>) -> u32 {
+        self.hasher.hash_one(labels.0) as u32
+    }
+
+    fn find_hashed(&self, labels: LabelsRef<'_>, hash: u32) -> Option<u32> {
+        self.ids.find(widen(hash), |id| self.get(*id).labels.view() == labels).copied()
     }
 
     /// Like [`Self::find`], but first tries the series that followed `previous` last time. Senders repeat their order,
@@ -72,7 +93,7 @@ impl Index {
     }
 
     pub(crate) fn ids(&self) -> impl Iterator<Item = u32> {
-        self.ids.values().copied()
+        self.ids.iter().copied()
     }
 
     pub(crate) fn postings_for(&self, name: &str, value: &str) -> Option<&RoaringBitmap> {
@@ -81,7 +102,8 @@ impl Index {
 
     /// Returns the id of a series, assigning one if it is new.
     pub(crate) fn get_or_insert(&mut self, labels: LabelsRef<'_>) -> u32 {
-        self.find(labels).unwrap_or_else(|| self.add(labels.to_labels()))
+        let hash = self.hash(labels);
+        self.find_hashed(labels, hash).unwrap_or_else(|| self.add(labels, hash))
     }
 
     /// Extends the time range of a series.
@@ -109,29 +131,34 @@ impl Index {
         })
     }
 
-    fn add(&mut self, labels: Labels) -> u32 {
-        let entry =
-            SeriesEntry { labels: labels.clone(), first: i64::MAX, last: i64::MIN, next: 0 };
+    fn add(&mut self, labels: LabelsRef<'_>, hash: u32) -> u32 {
+        let entry = SeriesEntry::new(labels.to_labels(), hash);
         let id = self.free.pop().unwrap_or(self.entries.len() as u32);
         match self.entries.get_mut(id as usize) {
             Some(slot) => *slot = entry,
             None => self.entries.push(entry),
         }
         for (name, value) in labels.iter() {
+            if let Some(ids) = self.postings.get_mut(name).and_then(|all| all.get_mut(value)) {
+                ids.insert(id);
+                continue;
+            }
+            self.bytes += PER_VALUE + value.len();
             let values = self.postings.entry(name.into()).or_default();
-            let ids = values.entry(value.into()).or_insert_with(|| {
-                self.bytes += PER_VALUE + value.len();
-                RoaringBitmap::new()
-            });
-            ids.insert(id);
+            // A new bitmap has room for four containers, and its copy for one, which is all that most values need.
+            #[allow(clippy::redundant_clone, reason = "the copy is smaller")]
+            let ids = RoaringBitmap::from([id]).clone();
+            values.insert(value.into(), ids);
         }
-        self.bytes += size(labels.view());
-        self.ids.insert(labels, id);
+        self.bytes += size(labels);
+        self.ids.insert_unique(widen(hash), id, |id| widen(self.entries[*id as usize].hash));
         id
     }
 
     pub(crate) fn remove(&mut self, id: u32) {
-        let labels = std::mem::take(&mut self.entries[id as usize].labels);
+        let free = SeriesEntry::new(Labels::default(), 0);
+        let SeriesEntry { labels, hash, .. } =
+            std::mem::replace(&mut self.entries[id as usize], free);
         for (name, value) in labels.iter() {
             let Some(values) = self.postings.get_mut(name) else { continue };
             if values.get_mut(value).is_some_and(|ids| ids.remove(id) && ids.is_empty()) {
@@ -143,9 +170,9 @@ impl Index {
             }
         }
         self.bytes -= size(labels.view());
-        self.ids.remove(&labels);
-        self.entries[id as usize] =
-            SeriesEntry { labels: Labels::default(), first: i64::MAX, last: i64::MIN, next: 0 };
+        if let Ok(found) = self.ids.find_entry(widen(hash), |other| *other == id) {
+            found.remove();
+        }
         self.free.push(id);
         self.removals += 1;
     }
@@ -187,7 +214,31 @@ impl Index {
     }
 }
 
+/// Fills both halves, because the table takes a position from the low bits, and a tag from the high ones.
+fn widen(hash: u32) -> u64 {
+    u64::from(hash) << 32 | u64::from(hash)
+}
+
 /// Returns the memory that a series needs if its label values are already indexed.
 pub(crate) fn size(labels: LabelsRef<'_>) -> usize {
     PER_SERIES + labels.0.len() + 2 * labels.iter().count()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn series_with_the_same_hash_stay_distinct_through_growth_and_removal() {
+        let all: Vec<_> = (0..100).map(|n| Labels::of([("n", &*n.to_string())])).collect();
+        let mut index = Index::default();
+        for labels in &all {
+            index.add(labels.view(), 7);
+        }
+        index.remove(40);
+        for (id, labels) in (0..).zip(&all) {
+            assert_eq!(index.find_hashed(labels.view(), 7), (id != 40).then_some(id));
+        }
+        assert_eq!(index.len(), 99);
+    }
 }

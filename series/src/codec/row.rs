@@ -6,6 +6,11 @@ use std::ops::RangeInclusive;
 use super::{Corrupt, Reader, Writer};
 use crate::Samples;
 
+/// The bytes before a value, if the interval has changed by less than 17 minutes.
+const USUAL_HEADER_BYTES: usize = 4;
+/// With this, the first allocation holds a constant series, and is at most 32 bytes.
+const MIN_GROWTH: usize = 20;
+
 /// An appendable sequence of float samples, in any time order.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Rows {
@@ -24,12 +29,17 @@ impl Rows {
             (self.time, self.repeats) = (time, self.repeats + 1);
             return;
         }
-        self.bytes.resize(self.size(), 0);
-        self.repeats = 0;
-        self.bytes.signed(interval.wrapping_sub(self.interval));
         let change = value.to_bits() ^ self.bits;
         let low = change.trailing_zeros() as usize / 8 % 8;
         let count = (8 - change.leading_zeros() as usize / 8) - low;
+        let needed = self.size() + USUAL_HEADER_BYTES + count;
+        if needed > self.bytes.capacity() {
+            // The series of a head grow in step, so with doubling, half of it could be unused.
+            self.bytes.reserve_exact(needed + MIN_GROWTH.max(needed / 4) - self.bytes.len());
+        }
+        self.bytes.resize(self.size(), 0);
+        self.repeats = 0;
+        self.bytes.signed(interval.wrapping_sub(self.interval));
         self.bytes.push((low << 4 | count) as u8);
         self.bytes.extend_from_slice(&change.to_le_bytes()[low..low + count]);
         (self.time, self.bits) = (time, value.to_bits());
@@ -105,6 +115,15 @@ mod tests {
             let mut samples = Samples::default();
             read(&rows.encoded(), &(0..=99), &mut samples).unwrap();
             assert_eq!(samples.floats().collect::<Vec<_>>(), given[..=position]);
+        }
+    }
+
+    #[test]
+    fn at_most_a_quarter_of_a_long_series_is_unused() {
+        let mut rows = Rows::default();
+        for step in 0..1_000 {
+            rows.push(i64::from(step) * 5_000, f64::from(step).sqrt());
+            assert!(step < 20 || 4 * rows.size() >= 3 * rows.memory(), "at {step}");
         }
     }
 }
