@@ -43,7 +43,7 @@ const MAX_SHARED_TARGETS: usize = 500;
 const START_TIMEOUT: Duration = Duration::from_secs(180);
 /// Each metric, with its target relative to Prometheus.
 const METRICS: [(&str, Option<f64>); 4] = [
-    ("% of a core", Some(0.5)),
+    ("% of a core", Some(0.4)),
     ("peak resident MiB", Some(0.5)),
     ("KiB/s written", Some(1.0)),
     ("% of samples stored", None),

@@ -5,13 +5,14 @@
 pub mod exposition;
 #[doc(hidden)]
 pub mod fuzzing;
+mod gzip;
 pub mod otlp;
 mod protobuf;
 pub mod push;
+pub mod remote_read;
 pub mod remote_write;
 
-use std::io::Read;
-
+pub use gzip::gunzip;
 use series::{Admission, Batch, Datum, LabelsRef};
 
 /// Maximum decoded size of one message's samples and labels.
@@ -81,17 +82,4 @@ impl Decoded {
             Ok(())
         }
     }
-}
-
-/// Decompresses gzip to at most `max` bytes.
-///
-/// # Errors
-///
-/// Fails if the data is not gzip, or exceeds the limit.
-pub fn gunzip(packed: &[u8], max: usize) -> Result<Vec<u8>, DecodeError> {
-    let mut plain = Vec::new();
-    let read =
-        flate2::read::MultiGzDecoder::new(packed).take(max as u64 + 1).read_to_end(&mut plain);
-    read.map_err(|error| DecodeError::Malformed(format!("the body is not gzip: {error}")))?;
-    if plain.len() > max { Err(DecodeError::TooLarge(max)) } else { Ok(plain) }
 }

@@ -2,8 +2,6 @@
 //!
 //! Invariant: a cache changes neither the samples nor the errors. Only the complete text of a valid series has a key.
 
-use std::io::BufRead;
-
 use xxhash_rust::xxh3::xxh3_128;
 
 use super::{Line, LineParser, parse_metadata, wrong_encoding};
@@ -138,11 +136,10 @@ impl<'v, V: Visitor> Page<'v, V> {
     }
 }
 
-/// Returns the trimmed lines. Unlike `split`, `skip_until` searches many bytes at a time.
+/// Returns the trimmed lines. Unlike `split`, `memchr` searches many bytes at a time.
 fn lines(mut body: &[u8]) -> impl Iterator<Item = &[u8]> {
     std::iter::from_fn(move || {
-        let start = body;
-        let length = body.skip_until(b'\n').ok().filter(|length| *length > 0)?;
-        Some(start[..length].trim_ascii())
+        let last = memchr::memchr(b'\n', body).or(body.len().checked_sub(1))?;
+        body.split_off(..=last).map(<[u8]>::trim_ascii)
     })
 }

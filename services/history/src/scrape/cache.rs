@@ -4,7 +4,7 @@
 
 use std::{collections::HashMap, mem};
 
-use series::{Batch, Keyframe, Labels, STALE, frame::KeyframeId};
+use series::{Batch, Keyframe, Labels, STALE, Store, frame::KeyframeId};
 use wire::exposition::SeriesKey;
 
 use super::keyframes::Renewal;
@@ -114,6 +114,15 @@ impl Cache {
     /// Discards the results of relabeling and of the label limits. The series remain, for their staleness markers.
     pub(super) fn invalidate(&mut self) {
         (self.lines, self.is_warm) = (Vec::new(), false);
+    }
+
+    /// Replaces the labels of the series that the store has by the store's copy.
+    pub(super) fn share_labels(&mut self, store: &Store) {
+        for series in &mut self.series {
+            if let Some(interned) = store.interned(&series.labels) {
+                series.labels = interned;
+            }
+        }
     }
 
     /// Returns the number of series in the keyframes.
