@@ -2,6 +2,8 @@
 
 mod describe;
 
+use std::sync::{Arc, LazyLock};
+
 use axum::{
     Extension,
     body::Bytes,
@@ -38,9 +40,17 @@ const POLICY: HeaderValue = HeaderValue::from_static(
      connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
 );
 
-/// The serialized OpenAPI document.
+type Build = Box<dyn FnOnce() -> Bytes + Send>;
+
+/// The serialized OpenAPI document. The first request builds it, because most nodes never serve it.
 #[derive(Debug, Clone)]
-pub(crate) struct Document(Bytes);
+pub(crate) struct Document(Arc<LazyLock<Bytes, Build>>);
+
+impl Document {
+    pub(crate) fn on_demand(build: impl FnOnce() -> Bytes + Send + 'static) -> Self {
+        Self(Arc::new(LazyLock::new(Box::new(build))))
+    }
+}
 
 /// Returns this OpenAPI document.
 #[utoipa::path(
@@ -54,7 +64,7 @@ pub(crate) async fn openapi(
 ) -> impl IntoResponse {
     (
         [(CONTENT_TYPE, HeaderValue::from_static("application/json"))],
-        with_server_url(&outside, bytes),
+        with_server_url(&outside, Bytes::clone(&bytes)),
     )
 }
 

@@ -6,6 +6,7 @@ mod registry;
 
 use axum::{Extension, Router, middleware};
 use tower_http::{CompressionLevel, compression::CompressionLayer};
+use utoipa_axum::router::OpenApiRouter;
 
 use crate::{docs, layer, state::ApiState};
 pub(crate) use registry::Routes;
@@ -66,10 +67,9 @@ pub(crate) enum Class {
     SelfLimited,
 }
 
-/// Builds the complete API as a service, for [`crate::serve`] or for tests.
-pub fn router(state: ApiState) -> Router {
-    let mut registered = Routes::of(FEATURES);
-    let mut routes_of = |class| registered.take(class, &state);
+/// Wraps each route in the middleware of its class.
+fn with_limits(mut registered: Routes, state: &ApiState) -> OpenApiRouter<ApiState> {
+    let mut routes_of = |class| registered.take(class, state);
     let shed = middleware::from_fn_with_state(state.clone(), layer::shed);
     // A layer wraps only the routes that were merged before it.
     let routes = routes_of(Class::Standard)
@@ -81,11 +81,23 @@ pub fn router(state: ApiState) -> Router {
         .merge(routes_of(Class::BulkWrite).layer(shed))
         .merge(routes_of(Class::SelfLimited));
     debug_assert_eq!(registered.calls().next(), None, "the class of this call is not served");
+    routes
+}
 
-    let (routes, description) = routes.split_for_parts();
+fn document(state: ApiState) -> docs::Document {
+    docs::Document::on_demand(move || {
+        let (_, description) =
+            with_limits(Routes::with_schemas(FEATURES), &state).split_for_parts();
+        docs::document(description, &state.kinds().schema())
+    })
+}
+
+/// Builds the complete API as a service, for [`crate::serve`] or for tests.
+pub fn router(state: ApiState) -> Router {
+    let (routes, _) = with_limits(Routes::of(FEATURES), &state).split_for_parts();
     let hosts = state.hooks().hosts.clone();
     let routes = routes
-        .layer(Extension(docs::document(description, &state.kinds().schema())))
+        .layer(Extension(document(state.clone())))
         .layer(middleware::from_fn(layer::catch_panics))
         .layer(middleware::from_fn_with_state(hosts.clone(), layer::reject_cross_site))
         .layer(middleware::from_fn_with_state(hosts.clone(), layer::reject_unknown_hosts))

@@ -1,6 +1,7 @@
 //! Adds the parts of the OpenAPI document that are common to all handlers.
 
 use api_types::problem::{FieldView, ProblemView};
+use axum::body::Bytes;
 use serde_json::Value;
 use utoipa::{
     PartialSchema, ToSchema,
@@ -14,7 +15,6 @@ use utoipa::{
     },
 };
 
-use super::Document;
 use crate::view::check_schemas;
 
 const TAGS: [(&str, &str); 14] = [
@@ -41,7 +41,7 @@ const TOKEN: &str = "token";
 const LICENSE: &str = "https://www.apache.org/licenses/LICENSE-2.0";
 
 /// Builds the complete document from the handlers' descriptions and the schema of checks.
-pub(crate) fn document(handlers: OpenApi, checks: &Value) -> Document {
+pub(crate) fn document(handlers: OpenApi, checks: &Value) -> Bytes {
     let tags = TAGS.map(|(name, meaning)| tag(name, meaning));
     let mut description = OpenApiBuilder::new().info(info()).tags(Some(tags)).build();
     description.merge(handlers);
@@ -59,7 +59,7 @@ pub(crate) fn document(handlers: OpenApi, checks: &Value) -> Document {
     if let Some(schemas) = written["components"]["schemas"].as_object_mut() {
         schemas.extend(check_schemas(checks));
     }
-    Document(written.to_string().into())
+    written.to_string().into()
 }
 
 fn info() -> Info {

@@ -21,7 +21,10 @@ use crate::{
 const ACCESS: &str = "x-access";
 
 /// The routes that features have registered.
-pub(crate) struct Routes(Vec<Route>);
+pub(crate) struct Routes {
+    all: Vec<Route>,
+    keeps_schemas: bool,
+}
 
 struct Route {
     class: Class,
@@ -35,17 +38,29 @@ enum Endpoint {
 }
 
 impl Routes {
+    /// Collects routes without their schemas. Each has its own copy of all that it refers to, which adds up to megabytes.
     pub(super) fn of(features: &[fn(&mut Self)]) -> Self {
-        let mut routes = Self(Vec::new());
+        Self { all: Vec::new(), keeps_schemas: false }.register(features)
+    }
+
+    /// Collects routes for the OpenAPI document.
+    pub(super) fn with_schemas(features: &[fn(&mut Self)]) -> Self {
+        Self { all: Vec::new(), keeps_schemas: true }.register(features)
+    }
+
+    fn register(mut self, features: &[fn(&mut Self)]) -> Self {
         for register in features {
-            register(&mut routes);
+            register(&mut self);
         }
-        routes
+        self
     }
 
     /// Adds a handler, given as `routes!(handler)`. Its method and path are those of its `#[utoipa::path]`.
     pub(crate) fn add(&mut self, class: Class, call: Call, handler: UtoipaMethodRouter<ApiState>) {
-        self.0.push(Route { class, call, endpoint: Endpoint::Documented(handler) });
+        let (schemas, paths, methods) = handler;
+        let schemas = if self.keeps_schemas { schemas } else { Vec::new() };
+        let endpoint = Endpoint::Documented((schemas, paths, methods));
+        self.all.push(Route { class, call, endpoint });
     }
 
     /// Adds a route that is not part of the OpenAPI document.
@@ -56,17 +71,17 @@ impl Routes {
         path: &'static str,
         methods: MethodRouter<ApiState>,
     ) {
-        self.0.push(Route { class, call, endpoint: Endpoint::Undocumented { path, methods } });
+        self.all.push(Route { class, call, endpoint: Endpoint::Undocumented { path, methods } });
     }
 
     pub(super) fn calls(&self) -> impl Iterator<Item = Call> {
-        self.0.iter().map(|route| route.call)
+        self.all.iter().map(|route| route.call)
     }
 
     /// Moves the routes of one class into a router, each wrapped in the authorization of its call.
     pub(super) fn take(&mut self, class: Class, api: &ApiState) -> OpenApiRouter<ApiState> {
         let mut router = OpenApiRouter::default();
-        for Route { call, endpoint, .. } in self.0.extract_if(.., |route| route.class == class) {
+        for Route { call, endpoint, .. } in self.all.extract_if(.., |route| route.class == class) {
             let guard = middleware::from_fn_with_state((api.clone(), call), audited_guard);
             router = match endpoint {
                 Endpoint::Documented((schemas, mut paths, methods)) => {
@@ -94,7 +109,7 @@ pub fn undocumented_routes() -> Vec<(&'static str, bool)> {
             Some((path, route.call.roles().is_none_or(|(_, selector)| selector)))
         }
     };
-    Routes::of(super::FEATURES).0.into_iter().filter_map(describe).collect()
+    Routes::of(super::FEATURES).all.into_iter().filter_map(describe).collect()
 }
 
 fn describe(operation: &mut Operation, call: Call) {
