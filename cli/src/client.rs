@@ -5,6 +5,7 @@ mod conditional;
 mod credentials;
 mod diagnostics;
 mod redirect;
+mod samples;
 mod stream;
 
 use std::{

@@ -28,6 +28,7 @@ pub mod error;
 pub mod events;
 mod follow;
 pub mod get;
+pub mod history;
 pub mod impact;
 pub mod import;
 pub mod login;

@@ -62,7 +62,7 @@ pub struct ReplayArgs {
 
 /// A start time, relative to now or absolute.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Since {
+pub(crate) enum Since {
     Ago(Millis),
     At(WallTime),
 }
@@ -76,7 +76,7 @@ pub async fn run(args: &ReplayArgs, client: &Client, output: &Output) -> Result<
 }
 
 impl Since {
-    fn moment(self) -> WallTime {
+    pub(crate) fn moment(self) -> WallTime {
         match self {
             Self::Ago(span) => now().minus(span),
             Self::At(time) => time,

@@ -27,10 +27,7 @@ pub(crate) struct SessionFile {
 impl SessionFile {
     /// Returns `None` for a Unix socket, which needs no session, and if the user has no home directory.
     pub(crate) fn of(server: &Url) -> Option<Self> {
-        // The XDG Base Directory Specification treats a relative path as unset.
-        let variable = |name| env::var_os(name).map(PathBuf::from).filter(|it| it.is_absolute());
-        let state = variable("XDG_STATE_HOME");
-        let state = state.or_else(|| Some(variable("HOME")?.join(".local/state")))?;
+        let state = state_home()?;
         (server.scheme() != SOCKET).then(|| Self::below(&state, server))
     }
 
@@ -58,6 +55,13 @@ impl SessionFile {
         file.persist(self.path())?;
         Ok(())
     }
+}
+
+/// Returns the user's directory for state, or `None` without a home directory.
+pub(crate) fn state_home() -> Option<PathBuf> {
+    // The XDG Base Directory Specification treats a relative path as unset.
+    let variable = |name| env::var_os(name).map(PathBuf::from).filter(|it| it.is_absolute());
+    variable("XDG_STATE_HOME").or_else(|| Some(variable("HOME")?.join(".local/state")))
 }
 
 #[cfg(test)]

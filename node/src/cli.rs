@@ -159,6 +159,7 @@ async fn run_remote(
         Command::Ports(command) => ports::run(command, client, output).await,
         Command::Query(args) => query::run(&args, client, output).await,
         Command::Series(command) => series::run(&command, client, output).await,
+        Command::History(command) => cli::history::run(&command, client, output).await,
         Command::Alerting(command) => alerting::run(&command, client, output).await,
         Command::Objects(command) => objects::run(&command, client, output).await,
         Command::Route(RouteVerb::Test(command)) => {

@@ -22,14 +22,14 @@ use crate::{
 };
 
 /// Maximum compressed size of a remote-write body. It expands to several times as much.
-const MAX_COMPRESSED_BYTES: usize = 8 << 20;
+pub(super) const MAX_COMPRESSED_BYTES: usize = 8 << 20;
 
 fn header(headers: &HeaderMap, name: HeaderName) -> String {
     headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default().trim().to_owned()
 }
 
 /// Reads a body. The permit bounds the memory of writes, and must be held until the body is stored.
-async fn receive(
+pub(super) async fn receive(
     api: &ApiState,
     request: Request,
     max: usize,

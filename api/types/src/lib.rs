@@ -19,6 +19,7 @@ pub mod dashboards;
 pub mod dependencies;
 pub mod doctor;
 pub mod events;
+pub mod history_import;
 pub mod impact;
 pub mod links;
 pub mod maintenance;

@@ -20,6 +20,7 @@ use cli::{
     certs::CertsArgs,
     cluster::ClusterCommand,
     dependencies::DependenciesArgs,
+    history::HistoryCommand,
     import::ImportCommand,
     login::LoginArgs,
     objects::{MAINTENANCE_WINDOW, ObjectsCommand, RESOURCE, RULE},
@@ -130,6 +131,9 @@ pub(crate) enum Command {
     /// Show which metrics and labels have the most time series
     #[command(subcommand)]
     Series(SeriesCommand),
+    /// Import the history of a Prometheus server
+    #[command(subcommand)]
+    History(HistoryCommand),
     #[command(flatten)]
     Alerting(AlertingCommand),
     #[command(flatten)]

@@ -22,7 +22,7 @@ const DESCRIBED: &[(&str, &[&str])] = &[
 
 /// The groups of commands that are needed less often. Each has one line in the help.
 const BRIEF: &[(&str, &[&str])] = &[
-    ("Collection", &["agent", "source", "scrape-job", "series", "dependency", "port"]),
+    ("Collection", &["agent", "source", "scrape-job", "series", "history", "dependency", "port"]),
     ("Response", &["objective", "route", "action", "sink", "subscription"]),
     ("Access", &["login", "logout", "whoami", "user", "token", "secret", "approval", "audit"]),
     (
@@ -148,6 +148,9 @@ fn hint(parent: Option<&str>, word: &str) -> Option<String> {
         }
         (None, "ack") => "to acknowledge an incident, run `bellwether incident ack NAME`",
         (None, "apply") => "to apply a configuration, run `bellwether config apply FILE`",
+        (Some("import"), "prometheus" | "history") => {
+            "to copy the samples of a Prometheus server, run `bellwether history import URL`"
+        }
         (None, "restore") => "to restore a backup, run `bellwether backup restore DIR-OR-URL`",
         _ => return None,
     };

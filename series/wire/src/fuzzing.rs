@@ -55,10 +55,11 @@ pub fn exposition(bytes: &[u8]) {
     }
 }
 
-/// No uncompressed remote write message causes a panic.
+/// No uncompressed remote write message or remote read response causes a panic.
 pub fn remote_write(bytes: &[u8]) {
     use crate::remote_write::{Version, read};
     drop([Version::V1, Version::V2].map(|version| read(version, bytes)));
+    drop(crate::remote_read::read(bytes));
 }
 
 /// The first line is a path, and the rest a body. No push escapes its group.

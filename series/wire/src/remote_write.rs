@@ -54,13 +54,17 @@ impl Version {
 ///
 /// See [`DecodeError`].
 pub fn decode(version: Version, body: &[u8]) -> Result<Decoded, DecodeError> {
+    read(version, &decompress(body)?)
+}
+
+pub(crate) fn decompress(body: &[u8]) -> Result<Vec<u8>, DecodeError> {
     let not_snappy = |error| {
         DecodeError::Malformed(format!("the body is not in the block format of snappy: {error}"))
     };
     if snap::raw::decompress_len(body).map_err(not_snappy)? > MAX_BODY_BYTES {
         return Err(DecodeError::TooLarge(MAX_BODY_BYTES));
     }
-    read(version, &snap::raw::Decoder::new().decompress_vec(body).map_err(not_snappy)?)
+    snap::raw::Decoder::new().decompress_vec(body).map_err(not_snappy)
 }
 
 pub(crate) fn read(version: Version, message: &[u8]) -> Result<Decoded, DecodeError> {

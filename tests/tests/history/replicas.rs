@@ -81,6 +81,12 @@ async fn make_follower_fall_behind(cluster: &mut Cluster) -> Result<(usize, f64)
     assert_eq!(reader.value(ALL).await?, 1.0, "an acknowledged write is visible on every node");
 
     cluster.nodes[lagging].kill()?;
+    // An import goes further back than any other write, so the node must learn how much to copy.
+    let old = body("imported", &[("a", now() - 20 * series::DAY, 1.0)]);
+    eventually("the sample is imported", WAIT_TIMEOUT, async || {
+        writer.post("/api/v1/history/import", &[], old.clone()).await?.success()
+    })
+    .await?;
     let mut random = StdRng::seed_from_u64(1);
     let ids: Vec<String> = (0..150)
         .map(|_| (0..3_000).map(|_| char::from(random.sample(Alphanumeric))).collect())
@@ -97,6 +103,7 @@ async fn make_follower_fall_behind(cluster: &mut Cluster) -> Result<(usize, f64)
     let node = &mut cluster.nodes[lagging];
     node.launch().await?;
     wait_for_log(node, "copied the samples that this node had missed").await?;
+    until(&reader, "count_over_time(imported[29d])", 1.0).await?;
     Ok((lagging, expected))
 }
 

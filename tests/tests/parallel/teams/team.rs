@@ -152,7 +152,9 @@ impl Team {
             }
             // `queries` covers reading and writing samples. The others have their input in the URL.
             "query" | "query_range" | "query_exemplars" | "series" | "labels" | "write"
-            | "otlp/v1/metrics" | "/ping/{*key}" | "/acknowledge/{id}" => Value::Null,
+            | "history/import" | "otlp/v1/metrics" | "/ping/{*key}" | "/acknowledge/{id}" => {
+                Value::Null
+            }
             _ => return None,
         })
     }

@@ -1,0 +1,242 @@
+//! Reads raw samples from the source of an import.
+//!
+//! Prometheus has remote read, which returns samples exactly as they are stored. Thanos and VictoriaMetrics have only
+//! range selectors, whose results omit stale markers and the empty buckets of histograms.
+//!
+//! Invariant: a series has the labels with which the source's own queries show it.
+
+use std::{
+    collections::{BTreeSet, HashMap},
+    ops::RangeInclusive,
+};
+
+use config::Document;
+use model::WallTime;
+use promql::{
+    format_selector,
+    response::{self, LabelSet},
+};
+use serde::Deserialize;
+use series::{Batch, Datum, Labels, LabelsRef, Matcher, NAME, Operator};
+use wire::{DecodeError, MAX_DECODED_BYTES, remote_read};
+
+use super::{
+    connection::Connection,
+    retry::{Failure, with_retries},
+};
+use crate::{client::Query, error::CliError, output::note, text::now};
+
+pub(super) struct Source {
+    connection: Connection,
+    protocol: Protocol,
+    selectors: Vec<Vec<Matcher>>,
+    dropped_labels: Vec<String>,
+}
+
+enum Protocol {
+    /// Prometheus adds its external labels to the series that do not have them.
+    RemoteRead {
+        external_labels: Labels,
+    },
+    Query,
+}
+
+impl Source {
+    /// Checks the address and the credentials, without retries, and chooses the protocol.
+    pub(super) async fn open(
+        connection: Connection,
+        selectors: Vec<Vec<Matcher>>,
+        dropped_labels: Vec<String>,
+    ) -> Result<Self, CliError> {
+        connection.get("query", &vec![("query", "1".to_owned())], response::value).await?;
+        let protocol = match with_retries(async || probe_remote_read(&connection).await).await {
+            Ok(external_labels) => Protocol::RemoteRead { external_labels },
+            Err(Failure::Permanent(_)) => {
+                note(
+                    "using the query API, because Prometheus's remote read is not available: stale markers are not copied",
+                );
+                Protocol::Query
+            }
+            Err(failure) => return Err(failure.into()),
+        };
+        Ok(Self { connection, protocol, selectors, dropped_labels })
+    }
+
+    /// Returns the sorted names of the metrics that may have samples in a range.
+    pub(super) async fn metrics(
+        &self,
+        range: &RangeInclusive<i64>,
+    ) -> Result<Vec<String>, Failure> {
+        // Without a selector, the source need not visit each series.
+        let is_all = self.selectors.iter().any(Vec::is_empty);
+        let query = matching(if is_all { &[] } else { &self.selectors }, range);
+        let decode = |body: &[u8]| response::data::<Option<BTreeSet<String>>>(body);
+        let list = async || self.connection.get("label/__name__/values", &query, decode).await;
+        Ok(with_retries(list).await?.into_iter().flatten().collect())
+    }
+
+    /// Returns each selected sample of these metrics once.
+    pub(super) async fn read(
+        &self,
+        metrics: &[String],
+        range: &RangeInclusive<i64>,
+    ) -> Result<Batch, Failure> {
+        let names = one_of(NAME, metrics)?;
+        let mut all = Batch::default();
+        for (position, selector) in self.selectors.iter().enumerate() {
+            let mut matchers = selector.clone();
+            matchers.push(names.clone());
+            let fetch = async || match &self.protocol {
+                Protocol::RemoteRead { external_labels } => {
+                    self.remote_read(&matchers, range, external_labels).await
+                }
+                Protocol::Query => self.query(&matchers, range).await,
+            };
+            let earlier = &self.selectors[..position];
+            relabel(&with_retries(fetch).await?, range, &mut all, |labels| {
+                let matches = |matcher: &Matcher| matcher.matches(labels.get(&matcher.name));
+                let is_copied = earlier.iter().any(|selector| selector.iter().all(matches));
+                let is_kept =
+                    |name: &str| self.dropped_labels.iter().all(|dropped| dropped != name);
+                (!is_copied).then(|| labels.to_labels().filter(is_kept))
+            });
+            if all.size() > MAX_DECODED_BYTES {
+                return Err(Failure::TooLarge(self.connection.error("returned too many samples")));
+            }
+        }
+        Ok(all)
+    }
+
+    async fn query(
+        &self,
+        matchers: &[Matcher],
+        range: &RangeInclusive<i64>,
+    ) -> Result<Batch, Failure> {
+        // Servers differ in whether a range includes its start, and in how they round times. This one is wider.
+        let end = range.end() + 1;
+        let expression = format!("{}[{}ms]", format_selector(matchers), end - range.start() + 2);
+        let query = vec![("query", expression), ("time", WallTime(end).to_string())];
+        let mut batch = Batch::default();
+        for series in self.connection.get("query", &query, response::value).await?.into_series() {
+            for (time, value) in series.samples.floats() {
+                batch.push_float(&series.labels, time, value);
+            }
+            for (time, histogram) in &series.samples.histograms {
+                let datum = Datum::Histogram(Box::new((**histogram).clone()));
+                batch.push(series.labels.view(), *time, &datum);
+            }
+        }
+        Ok(batch)
+    }
+
+    async fn remote_read(
+        &self,
+        matchers: &[Matcher],
+        range: &RangeInclusive<i64>,
+        external: &Labels,
+    ) -> Result<Batch, Failure> {
+        let mut sent = matchers.to_vec();
+        // Prometheus would take `=` on an external label for a match of the series that do not have that label.
+        for matcher in &mut sent {
+            if matcher.operator == Operator::Equal && !external.get(&matcher.name).is_empty() {
+                *matcher = one_of(&matcher.name, std::slice::from_ref(&matcher.value))?;
+            }
+        }
+        let found = fetch_samples(&self.connection, &sent, range).await?;
+        if external.iter().next().is_none() {
+            return Ok(found);
+        }
+        // Only the series API shows which series have such a label of their own.
+        let with_label = |(name, value)| [matchers, &[Matcher::equal(name, value)]].concat();
+        let query = matching(&Vec::from_iter(external.iter().map(with_label)), range);
+        let decode = |body: &[u8]| response::data::<Vec<LabelSet>>(body);
+        let mut originals = HashMap::new();
+        for LabelSet(own) in self.connection.get("series", &query, decode).await? {
+            originals.insert(Labels::of(external.iter().chain(own.iter())), own);
+        }
+        let mut batch = Batch::default();
+        relabel(&found, range, &mut batch, |labels| {
+            let labels = labels.to_labels();
+            let stripped = || labels.filter(|name| external.get(name) != labels.get(name));
+            Some(originals.get(&labels).cloned().unwrap_or_else(stripped))
+        });
+        Ok(batch)
+    }
+}
+
+/// Returns the external labels of a Prometheus whose remote read works.
+async fn probe_remote_read(connection: &Connection) -> Result<Labels, Failure> {
+    #[derive(Deserialize)]
+    struct Config {
+        yaml: String,
+    }
+    let decode = |body: &[u8]| response::data::<Config>(body);
+    let config = connection.get("status/config", &Query::new(), decode).await?;
+    let mut document = Document::parse("prometheus.yml", &config.yaml)
+        .map_err(|_| Failure::Permanent(connection.error("has an unreadable configuration")))?;
+    let time = now().0;
+    fetch_samples(connection, &[Matcher::equal(NAME, "up")], &(time..=time)).await?;
+    let Some(labels) = document.value_mut().pointer("/global/external_labels") else {
+        return Ok(Labels::default());
+    };
+    let labels = LabelSet::deserialize(labels).map(|labels| labels.0);
+    labels.map_err(|_| Failure::Permanent(connection.error("has unreadable external labels")))
+}
+
+async fn fetch_samples(
+    connection: &Connection,
+    matchers: &[Matcher],
+    range: &RangeInclusive<i64>,
+) -> Result<Batch, Failure> {
+    let body = connection.remote_read(remote_read::request(matchers, range)).await?;
+    let invalid = |reason| {
+        Failure::Permanent(connection.error(format!("returned invalid samples: {reason}")))
+    };
+    match remote_read::decode(&body) {
+        Ok(decoded) => match decoded.admission.reasons.first() {
+            None => Ok(decoded.batch),
+            Some((reason, series)) => {
+                Err(invalid(format!("{reason}; exclude {series} with --match")))
+            }
+        },
+        Err(DecodeError::Malformed(reason)) => Err(invalid(reason)),
+        Err(DecodeError::TooLarge(_)) => {
+            Err(Failure::TooLarge(connection.error("returned too many samples")))
+        }
+    }
+}
+
+/// Appends the samples in a range with other labels. `change` is called once per series, and may omit it.
+fn relabel(
+    batch: &Batch,
+    range: &RangeInclusive<i64>,
+    into: &mut Batch,
+    change: impl Fn(LabelsRef<'_>) -> Option<Labels>,
+) {
+    let mut current = None;
+    let mut changed = None;
+    for entry in batch.entries().filter(|entry| range.contains(&entry.time)) {
+        if current.replace(entry.labels) != Some(entry.labels) {
+            changed = change(entry.labels);
+        }
+        if let Some(labels) = &changed {
+            into.push(labels.view(), entry.time, &entry.datum);
+        }
+    }
+}
+
+/// Returns the parameters of a request for labels or series.
+fn matching(selectors: &[Vec<Matcher>], range: &RangeInclusive<i64>) -> Query {
+    let mut query = vec![
+        ("start", WallTime(*range.start()).to_string()),
+        ("end", WallTime(*range.end()).to_string()),
+    ];
+    query.extend(selectors.iter().map(|matchers| ("match[]", format_selector(matchers))));
+    query
+}
+
+fn one_of(name: &str, values: &[String]) -> Result<Matcher, Failure> {
+    let alternatives: Vec<_> = values.iter().map(|value| regex::escape(value)).collect();
+    Matcher::new(name, Operator::Matches, &alternatives.join("|"))
+        .map_err(|reason| Failure::Permanent(CliError::Failed(reason)))
+}
