@@ -2,6 +2,7 @@
 //! Prometheus API, which nodes also serve.
 
 mod prometheus;
+mod store;
 mod synthetic;
 
 use std::time::{Duration, SystemTime};
@@ -11,6 +12,7 @@ use serde_json::Value;
 
 use crate::HttpResponse;
 pub use prometheus::Prometheus;
+pub use store::{Engine, ExternalStore, Server};
 pub use synthetic::{INTERVAL, SyntheticHosts};
 
 /// The current Unix time in milliseconds.
