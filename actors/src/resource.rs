@@ -317,9 +317,12 @@ impl Slot {
     }
 
     fn delay(&self, reporter: &Reporter, body: &ReportBody) -> Option<Duration> {
+        if self.number == 0 {
+            // A user is waiting for the first result of a schedule, but may have declared thousands.
+            return body.outcome()?.is_passed().then_some(BRIEF_DELAY);
+        }
         let row = reporter.shards.local_resource(self.resource.id())?;
-        // The first result of a schedule is the one that a user is waiting for.
-        let left = (self.number > 0).then(|| self.until - Instant::now())?;
+        let left = self.until - Instant::now();
         Some(delay::of(&row, body, reporter.shard_time()?, left))
     }
 

@@ -8,6 +8,20 @@ use crate::{Millis, ResourceId, ShardTime};
 /// The first slot of an epoch is due within this time even if the interval is long, so that a new resource gets its
 /// first result quickly.
 const MAX_FIRST_SLOT_DELAY: Millis = Millis::from_secs(10);
+/// The same in a bulk declaration. On two cores, declaring 100,000 resources and starting their actors takes over 10 s.
+const MAX_BULK_FIRST_SLOT_DELAY: Millis = Millis::from_secs(60);
+
+/// First rules version with [`Epoch::coalesced`] and [`Epoch::in_bulk`].
+pub const COALESCING_RULES: u32 = 8;
+/// Milliseconds between the due times of a cohort. It divides every interval of whole seconds.
+const GRID_MS: u64 = 250;
+/// Mean number of checks that are due together. Waking an idle CPU costs about two checks, and more checks at once
+/// would add to each other's response times.
+const CHECKS_PER_BURST: u64 = 16;
+/// The golden section of the grid, coprime to it, which spreads any number of consecutive offsets evenly.
+const OFFSET_STEP_MS: u64 = 97;
+/// With a shorter interval, the grid has too few points to spread the checks of one target.
+const MIN_COALESCED_INTERVAL: Millis = Millis::from_secs(5);
 
 /// A schedule, which lasts until the interval changes (SEMANTICS 6).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,6 +43,30 @@ impl Epoch {
         let interval = Millis(interval.0.max(1));
         let phase = Millis(xxh3_64(id.as_str().as_bytes()) % interval.0);
         Self { number, start, interval, phase }
+    }
+
+    /// Moves the phase by less than 250 ms, so that checks of one shard are due together (timer coalescing).
+    /// `resources` is the shard's size so far: as it grows, new resources form further cohorts with other offsets.
+    #[must_use]
+    pub fn coalesced(self, group: u64, resources: u64) -> Self {
+        if self.interval < MIN_COALESCED_INTERVAL || !self.interval.0.is_multiple_of(GRID_MS) {
+            return self;
+        }
+        let cohort = resources / (self.interval.0 / GRID_MS * CHECKS_PER_BURST);
+        let position = xxh3_64(&cohort.to_le_bytes()) % GRID_MS + group % GRID_MS;
+        let offset = (position * OFFSET_STEP_MS + GRID_MS - self.start.0 % GRID_MS) % GRID_MS;
+        Self { phase: Millis(self.phase.0 - self.phase.0 % GRID_MS + offset), ..self }
+    }
+
+    /// Omits the extra first slot if the regular ones begin within a minute, and keeps their times. The extra slots
+    /// would double the load in that minute, and some would last only 10 s.
+    #[must_use]
+    pub fn in_bulk(self) -> Self {
+        if self.phase >= MAX_BULK_FIRST_SLOT_DELAY {
+            return self;
+        }
+        let phase = self.early_phase();
+        Self { start: self.start.plus(Millis(self.phase.0 - phase.0)), phase, ..self }
     }
 
     /// Returns the time at which `slot` is due.
@@ -87,6 +125,22 @@ mod tests {
         (0u64..1_000_000, 1u64..4_000_000, "[a-z]{1,12}").prop_map(|(start, interval, id)| {
             Epoch::new(0, ShardTime(start), Millis(interval), &id.parse().unwrap())
         })
+    }
+
+    #[test]
+    fn checks_are_due_in_small_bursts_however_large_the_shard() {
+        for count in [600, 6_000] {
+            let mut bursts = std::collections::BTreeSet::new();
+            for n in 0..count {
+                let id = format!("r{n}").parse().unwrap();
+                let plain = Epoch::new(0, ShardTime(n * 7), Millis::from_secs(10), &id);
+                let epoch = plain.coalesced(3, n);
+                assert_eq!(epoch.phase.0 / GRID_MS, plain.phase.0 / GRID_MS);
+                bursts.insert(epoch.due(1).0 % epoch.interval.0);
+            }
+            let mean = count / bursts.len() as u64;
+            assert!((12..=20).contains(&mean), "{mean} of {count} checks are due together");
+        }
     }
 
     proptest! {

@@ -1,8 +1,8 @@
 //! Spreads out the slots that become due at once after a start or takeover.
 //!
 //! Invariant: however many resources a node takes over, it starts their first checks at no more than the rate given to
-//! [`StartPacer::new`]. This protects both the node and shared targets: a target flooded by its monitor looks like one that
-//! is down.
+//! [`StartPacer::new`], unless they would otherwise be missed. This protects both the node and shared targets: a target
+//! flooded by its monitor looks like one that is down.
 
 use std::{sync::Arc, time::Duration};
 
@@ -13,6 +13,9 @@ use crate::admission::Admission;
 
 /// Rate of initial checks, per second for each CPU. It uses only a fraction of what a CPU can do.
 const CHECKS_PER_SECOND_PER_CPU: u32 = 1_500;
+/// Checks that start on time use up the rate only this far ahead, so that a new resource on a busy node is still
+/// checked without a noticeable delay.
+const MAX_DEBT: Duration = Duration::from_millis(100);
 
 /// Rate limiter for the first checks of all shards of a node. Clones share it.
 #[derive(Debug, Clone)]
@@ -38,15 +41,21 @@ impl StartPacer {
         }
     }
 
-    /// Reserves the next start time; `None` if there is none within `max_wait` of `now`.
-    pub(crate) fn reserve(&self, now: Instant, max_wait: Duration) -> Option<Instant> {
+    /// Reserves the next start time for this many checks.
+    pub(super) fn reserve(&self, now: Instant, checks: u32) -> Instant {
         let mut free = self.next_free.lock();
         let at = free.map_or(now, |free| free.max(now));
-        if at > now + max_wait {
-            return None;
+        *free = Some(at + self.gap * checks);
+        at
+    }
+
+    /// Counts a check that starts without a reservation.
+    pub(super) fn count_unreserved(&self, now: Instant) {
+        let mut free = self.next_free.lock();
+        let at = free.map_or(now, |free| free.max(now));
+        if at < now + MAX_DEBT {
+            *free = Some(at + self.gap);
         }
-        *free = Some(at + self.gap);
-        Some(at)
     }
 }
 
@@ -56,24 +65,22 @@ mod tests {
 
     const SECOND: Duration = Duration::from_secs(1);
 
-    #[tokio::test(start_paused = true)]
-    async fn first_checks_are_spread_within_the_rest_of_their_slot() {
-        let (start_pacer, now) = (StartPacer::new(10), Instant::now());
-        let starts: Vec<_> = (0..100).map_while(|_| start_pacer.reserve(now, SECOND)).collect();
-        assert_eq!(starts.len(), 11, "one second's worth, including both ends");
-        assert!(starts.windows(2).all(|pair| pair[1] - pair[0] == SECOND / 10));
-        assert_eq!(start_pacer.reserve(now, 2 * SECOND), Some(now + SECOND + SECOND / 10));
+    #[test]
+    fn reservations_follow_the_rate_and_unused_capacity_does_not_accumulate() {
+        let pacer = StartPacer::new(10);
+        let now = Instant::now();
+        assert_eq!(pacer.reserve(now, 5), now);
+        assert_eq!(pacer.reserve(now, 1), now + SECOND / 2);
+        let later = now + 5 * SECOND;
+        assert_eq!(pacer.reserve(later, 1), later);
+        assert_eq!(pacer.reserve(later, 1), later + SECOND / 10);
     }
 
-    #[tokio::test(start_paused = true)]
-    async fn single_resource_does_not_wait() {
-        let (start_pacer, now) = (StartPacer::new(1), Instant::now());
-        assert_eq!(start_pacer.reserve(now, SECOND), Some(now));
-        let later = now + 5 * SECOND;
-        assert_eq!(
-            start_pacer.reserve(later, SECOND),
-            Some(later),
-            "unused capacity does not accumulate"
-        );
+    #[test]
+    fn regular_checks_delay_first_checks_but_do_not_starve_them() {
+        let pacer = StartPacer::new(1_000);
+        let now = Instant::now();
+        (0..10_000).for_each(|_| pacer.count_unreserved(now));
+        assert_eq!(pacer.reserve(now, 1), now + MAX_DEBT);
     }
 }

@@ -1,6 +1,14 @@
 //! The timer wheel. A task rather than an actor, because it waits for both timers and commands.
+//!
+//! First and late slots wait in a backlog, which runs at the node's pace, earliest deadline first. Their timers then
+//! mark the last safe start, so pacing alone never makes a slot miss.
 
-use std::{collections::HashMap, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeSet, HashMap},
+    pin::{Pin, pin},
+    sync::Arc,
+    time::Duration,
+};
 
 use futures_util::{
     StreamExt,
@@ -11,7 +19,7 @@ use ractor::ActorRef;
 use raft::{Leadership, ReportBody, bug, failpoint};
 use tokio::{
     sync::mpsc,
-    time::{Instant, interval},
+    time::{Instant, Sleep, sleep_until},
 };
 use tokio_util::time::{DelayQueue, delay_queue};
 
@@ -30,6 +38,11 @@ const TICK_MS: u64 = 4;
 const SUSPEND_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// A delay longer than this means that the node was paused, so all other slots are late, too.
 const PAUSE_THRESHOLD: Millis = Millis::from_secs(1);
+/// Slots that leave the backlog together, so that their reports share a log entry.
+const SLOTS_PER_TURN: usize = 8;
+/// A slot leaves the backlog this long before its end at the latest, or after half of its remaining time. Agents
+/// accept no check in the last 5 s of a slot.
+const DEADLINE_MARGIN: Millis = Millis::from_secs(8);
 
 /// The actor that runs the checks of a resource.
 pub(crate) type Runner = ActorRef<ResourceMessage>;
@@ -51,8 +64,21 @@ struct Armed {
     entry: Entry,
     key: delay_queue::Key,
     slot: u64,
-    /// True if the slot has been given a start time by the node's pacer.
+    /// True while the slot is in the backlog.
     is_paced: bool,
+}
+
+impl Armed {
+    /// Returns the time at which the slot is missed unless it has started.
+    fn deadline(&self) -> ShardTime {
+        self.entry.resource.epoch.due(self.slot + 1)
+    }
+}
+
+/// A reservation with the node's pacer.
+struct Turn {
+    timer: Pin<Box<Sleep>>,
+    slots: usize,
 }
 
 /// The timers of one shard.
@@ -62,6 +88,9 @@ pub(super) struct Wheel {
     pace: StartPacer,
     queue: DelayQueue<ResourceId>,
     armed: HashMap<ResourceId, Armed>,
+    /// The due slots that wait for the pacer, by deadline.
+    backlog: BTreeSet<(ShardTime, ResourceId)>,
+    turn: Option<Turn>,
     /// While the node is short of CPU, no slot starts until this resolves.
     paused: Option<BoxFuture<'static, ()>>,
 }
@@ -74,27 +103,54 @@ impl Wheel {
             pace: start_pacer,
             queue: DelayQueue::new(),
             armed: HashMap::new(),
+            backlog: BTreeSet::new(),
+            turn: None,
             paused: None,
         }
     }
 
     /// Runs until the command channel closes.
     pub(super) async fn run_loop(mut self, mut commands: mpsc::UnboundedReceiver<WheelCommand>) {
-        let mut compared = interval(SUSPEND_CHECK_INTERVAL);
+        let mut compared = pin!(raft::next_poll(SUSPEND_CHECK_INTERVAL));
         let mut before = (Instant::now(), self.now());
         loop {
             let is_running = self.paused.is_none() && !self.queue.is_empty();
+            self.reserve_turn();
+            let turn = OptionFuture::from(self.turn.as_mut().map(|turn| &mut turn.timer));
             tokio::select! {
-                _ = compared.tick() => before = self.wake(before),
+                () = &mut compared, if !self.armed.is_empty() => {
+                    compared.set(raft::next_poll(SUSPEND_CHECK_INTERVAL));
+                    before = self.wake(before);
+                }
+                Some(()) = turn, if is_running => self.take_turn(),
                 command = commands.recv() => match command {
                     Some(WheelCommand::Schedule(entry)) => self.schedule(entry),
-                    Some(WheelCommand::Unschedule(id)) => self.unschedule(&id),
+                    Some(WheelCommand::Unschedule(id)) => drop(self.unschedule(&id)),
                     None => return,
                 },
                 Some(()) = OptionFuture::from(self.paused.as_mut()) => self.paused = None,
                 Some(expired) = self.queue.next(), if is_running => {
-                    self.due(expired.into_inner());
+                    self.expired(expired.into_inner());
                 }
+            }
+        }
+    }
+
+    fn reserve_turn(&mut self) {
+        if self.turn.is_none() && !self.backlog.is_empty() {
+            let slots = self.backlog.len().min(SLOTS_PER_TURN);
+            let at = self.pace.reserve(Instant::now(), slots as u32);
+            self.turn = Some(Turn { timer: Box::pin(sleep_until(at)), slots });
+        }
+    }
+
+    fn take_turn(&mut self) {
+        for _ in 0..self.turn.take().map_or(0, |turn| turn.slots) {
+            if self.paused.is_none()
+                && let Some((_, id)) = self.backlog.pop_first()
+                && let Some(armed) = self.unschedule(&id)
+            {
+                self.due(id, armed);
             }
         }
     }
@@ -105,11 +161,9 @@ impl Wheel {
         if slept > PAUSE_THRESHOLD.as_duration() {
             let all: Vec<ResourceId> = self.armed.keys().cloned().collect();
             for id in all {
-                if let Some(armed) = self.armed.get_mut(&id) {
-                    self.queue.remove(&armed.key);
-                    armed.is_paced = false;
+                if let Some(armed) = self.unschedule(&id) {
+                    self.due(id, Armed { is_paced: false, ..armed });
                 }
-                self.due(id);
             }
         }
         (Instant::now(), self.now())
@@ -133,14 +187,17 @@ impl Wheel {
 
     fn schedule(&mut self, entry: Entry) {
         let id = entry.resource.id().clone();
-        let previous = self.armed.remove(&id);
-        if let Some(previous) = &previous {
-            self.queue.remove(&previous.key);
-        }
+        let previous = self.unschedule(&id);
         let slot = self.first_slot(&entry, previous.as_ref());
-        let at = self.start_of(&entry, slot);
-        let key = self.queue.insert_at(id.clone(), at);
-        self.armed.insert(id, Armed { entry, key, slot, is_paced: true });
+        let due = entry.resource.epoch.due(slot);
+        let key = self.queue.insert_at(id.clone(), self.tick_at(due));
+        let armed = Armed { entry, key, slot, is_paced: false };
+        if due > self.now() {
+            self.armed.insert(id, armed);
+        } else {
+            self.queue.remove(&key);
+            self.add_to_backlog(id, armed);
+        }
     }
 
     /// Returns the slot to run next: the current one, late, unless it has already run.
@@ -156,30 +213,38 @@ impl Wheel {
         current.max(*next) + u64::from(bug!("bug-skip-slot"))
     }
 
-    /// Returns the start time of a slot. A first or late slot, as all are after a takeover, reserves one from the
-    /// node's pacer. If none is free within half of the slot's remaining time, the start is derived from its phase.
-    fn start_of(&self, entry: &Entry, slot: u64) -> Instant {
-        let epoch = &entry.resource.epoch;
-        let (now, due) = (self.now(), epoch.due(slot));
-        if due > now && slot > 0 {
-            return self.tick_at(due);
-        }
-        let half = epoch.due(slot + 1).since(due.max(now)).as_duration() / 2;
-        let share = f64::from(u32::try_from(epoch.phase.0 % 1_000).unwrap_or(0)) / 1_000.0;
-        let start = Instant::now();
-        let paced_start =
-            self.pace.reserve(start, half).unwrap_or_else(|| start + half.mul_f64(share));
-        paced_start.max(self.tick_at(due))
+    fn add_to_backlog(&mut self, id: ResourceId, armed: Armed) {
+        let deadline = armed.deadline();
+        let margin = (deadline.since(self.now()).0 / 2).min(DEADLINE_MARGIN.0);
+        let latest = self.tick_at(ShardTime(deadline.0 - margin));
+        self.backlog.insert((deadline, id.clone()));
+        self.arm(id, Armed { is_paced: true, ..armed }, latest);
     }
 
-    fn unschedule(&mut self, id: &ResourceId) {
-        if let Some(armed) = self.armed.remove(id) {
-            self.queue.remove(&armed.key);
-        }
+    fn unschedule(&mut self, id: &ResourceId) -> Option<Armed> {
+        let armed = self.take(id)?;
+        self.queue.remove(&armed.key);
+        Some(armed)
     }
 
-    fn due(&mut self, id: ResourceId) {
-        let Some(mut armed) = self.armed.remove(&id) else { return };
+    /// Removes a resource, except for its timer.
+    fn take(&mut self, id: &ResourceId) -> Option<Armed> {
+        let armed = self.armed.remove(id)?;
+        if armed.is_paced {
+            self.backlog.remove(&(armed.deadline(), id.clone()));
+        }
+        Some(armed)
+    }
+
+    fn expired(&mut self, id: ResourceId) {
+        let Some(armed) = self.take(&id) else { return };
+        if armed.slot > 0 || armed.is_paced {
+            self.pace.count_unreserved(Instant::now());
+        }
+        self.due(id, armed);
+    }
+
+    fn due(&mut self, id: ResourceId, mut armed: Armed) {
         let now = self.now();
         let epoch = armed.entry.resource.epoch;
         if epoch.due(armed.slot) <= now {
@@ -188,11 +253,11 @@ impl Wheel {
             if armed.entry.runner.is_some() {
                 self.reporter.count_shed(slot - armed.slot);
             }
-            if !armed.is_paced && now.since(epoch.due(slot)) > PAUSE_THRESHOLD {
-                // After a pause of this node all slots are due at once, and they may share targets.
-                (armed.slot, armed.is_paced) = (slot, true);
-                let at = self.start_of(&armed.entry, slot);
-                return self.arm(id, armed, at);
+            // After a declaration or a pause of this node many slots are due at once, and they may share targets.
+            let needs_pacing = slot == 0 || now.since(epoch.due(slot)) > PAUSE_THRESHOLD;
+            let was_paced = armed.is_paced && slot == armed.slot;
+            if needs_pacing && !was_paced {
+                return self.add_to_backlog(id, Armed { slot, ..armed });
             }
             self.run(&armed.entry, slot);
             (armed.slot, armed.is_paced) = (slot + 1, false);
@@ -254,7 +319,7 @@ fn until_tick(boot: u64, left: u64) -> u64 {
 mod tests {
     use std::sync::atomic::{AtomicU64, Ordering};
 
-    use model::{ShardId, WallTime};
+    use model::{ResourceSpec, ShardId, WallTime, schedule::Epoch};
     use proptest::prelude::*;
     use raft::{Clock, SystemClock};
 
@@ -279,32 +344,58 @@ mod tests {
         }
     }
 
-    #[tokio::test]
-    async fn slots_are_paced_after_a_suspend() {
+    /// Returns a wheel with resources of these ids and intervals in seconds, whose first slots are due.
+    async fn wheel_with(resources: &[(&str, u64)]) -> (Wheel, JumpingClock) {
         let clock = JumpingClock(Arc::new((SystemClock::new(), AtomicU64::new(0))));
-        let (shards, leadership, mut scheduled_resource) = shard(clock.clone()).await;
-        let (id, interval) = (scheduled_resource.id().clone(), 10_000);
-        scheduled_resource.epoch.interval = Millis(interval);
+        let (shards, leadership, template) = shard(clock.clone()).await;
         let collector = collect(shards.clone(), Metrics::default());
         let of_term = (ShardId(0), leadership.term);
-        let reporter = Reporter::new(shards.clone(), Metrics::default(), collector, of_term);
+        let reporter = Reporter::new(shards, Metrics::default(), collector, of_term);
         let mut wheel = Wheel::new(leadership, reporter, StartPacer::for_this_machine());
-        wheel.schedule(Entry { resource: Arc::new(scheduled_resource), runner: None });
-        let now = |wheel: &Wheel| (wheel.armed[&id].slot, wheel.armed[&id].is_paced);
-        let first = now(&wheel).0;
-        wheel.due(id.clone());
-        // The first slot is not due yet or has run; either way, later slots are not paced.
-        wheel.armed.get_mut(&id).unwrap().is_paced = false;
-        let (before, waits) = ((Instant::now(), wheel.now()), now(&wheel));
+        for (id, seconds) in resources {
+            let interval = Millis::from_secs(*seconds);
+            let epoch = Epoch { interval, phase: Millis(0), ..template.epoch };
+            let spec = ResourceSpec { id: id.parse().unwrap(), ..(*template.spec).clone() };
+            let resource = ScheduledResource { spec: Arc::new(spec), epoch, ..template };
+            wheel.schedule(Entry { resource: Arc::new(resource), runner: None });
+        }
+        (wheel, clock)
+    }
+
+    fn waiting(wheel: &Wheel) -> Vec<(&str, u64)> {
+        wheel.backlog.iter().map(|(_, id)| (id.as_str(), wheel.armed[id].slot)).collect()
+    }
+
+    #[tokio::test]
+    async fn slots_are_paced_after_a_suspend() {
+        let (mut wheel, clock) = wheel_with(&[("a", 100)]).await;
+        wheel.reserve_turn();
+        wheel.take_turn();
+        let before = (Instant::now(), wheel.now());
         wheel.wake(before);
-        assert_eq!(now(&wheel), waits, "there was no suspend");
-        clock.0.1.store(10 * interval + 2_000, Ordering::Relaxed);
+        assert_eq!(waiting(&wheel), [], "there was no suspend");
+        clock.0.1.store(1_002_000, Ordering::Relaxed);
         wheel.wake(before);
-        let (late, placed) = now(&wheel);
-        assert!(placed && late >= first + 9, "slot {late} waits for its paced start");
-        wheel.due(id.clone());
-        assert_eq!(now(&wheel), (late + 1, false), "the slot has run");
-        shards.close().await;
+        assert_eq!(waiting(&wheel), [("a", 10)]);
+        wheel.reporter.shards.close().await;
+    }
+
+    #[tokio::test]
+    async fn semantics_6_the_backlog_runs_by_deadline_and_no_slot_waits_until_its_end() {
+        let (mut wheel, _) = wheel_with(&[("a", 300), ("b", 100), ("c", 200), ("d", 400)]).await;
+        wheel.unschedule(&"d".parse().unwrap());
+        wheel.turn = Some(Turn { timer: Box::pin(sleep_until(Instant::now())), slots: 1 });
+        wheel.take_turn();
+        assert_eq!(waiting(&wheel), [("c", 0), ("a", 0)]);
+
+        let id: ResourceId = "c".parse().unwrap();
+        let timer = wheel.queue.remove(&wheel.armed[&id].key);
+        let end = wheel.instant(wheel.armed[&id].deadline());
+        assert!(timer.deadline() + DEADLINE_MARGIN.as_duration() / 2 < end);
+        wheel.expired(timer.into_inner());
+        assert_eq!(wheel.armed[&id].slot, 1, "the slot has run without a turn");
+        assert_eq!(waiting(&wheel), [("a", 0)]);
+        wheel.reporter.shards.close().await;
     }
 
     proptest! {

@@ -17,11 +17,17 @@ const MAX_BATCH: usize = 512;
 pub(super) async fn follow(shards: Shards, shard: ShardId, leadership: Leadership) {
     // Cached by the position of a row's last change, which is unique within the shard.
     let mut runs = HashMap::new();
+    let mut applied = shards.applied(shard);
     loop {
         raft::next_poll(POLL_INTERVAL).await;
+        applied.borrow_and_update();
         let now = leadership.shard_time(shards.clock().boot_millis());
         let (rows, retries_until) = shards.local_heartbeats(shard);
         let (mut cached, mut missed) = (std::mem::take(&mut runs), Vec::new());
+        // Only a log entry can add a job.
+        if rows.is_empty() && applied.changed().await.is_err() {
+            return;
+        }
         for row in &rows {
             let Some(run) = cached.remove(&row.state.changed).or_else(|| expected(row)) else {
                 continue;

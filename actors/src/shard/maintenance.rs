@@ -10,6 +10,8 @@ use tokio::time::sleep;
 use tracing::warn;
 
 const RETRY_DELAY: Duration = Duration::from_secs(1);
+/// Samples change `meta` many times per second, and each change would wake this task in every shard.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Catches up at the start of the term and whenever `meta` changes.
 pub(super) async fn follow(shards: Shards, shard: ShardId) {
@@ -20,6 +22,7 @@ pub(super) async fn follow(shards: Shards, shard: ShardId) {
             warn!(%shard, %error, "cannot copy the maintenance windows to this shard; retrying");
             sleep(RETRY_DELAY).await;
         }
+        raft::next_poll(POLL_INTERVAL).await;
         if moved.changed().await.is_err() {
             return;
         }

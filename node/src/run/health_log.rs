@@ -12,6 +12,8 @@ use tracing::info;
 /// The maximum number of log lines per shard and second. Further changes are only counted.
 const MAX_LINES_PER_SECOND: u32 = 20;
 const PAGE_SIZE: usize = 256;
+/// While changes are only counted, they are read this often instead of after every log entry.
+const BUSY_POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Older changes are not logged. A node sees them late while it catches up.
 const MAX_CHANGE_AGE: Millis = Millis::from_secs(60);
 
@@ -47,6 +49,9 @@ async fn follow(shards: &Shards, shard: ShardId) {
         let news = page.changes.iter().filter(|change| change.kind == ChangeKind::Transition);
         for change in news.filter(|change| is_recent(change, shards.now())) {
             limiter.log(change);
+        }
+        if limiter.suppressed > 0 && !page.more && !page.changes.is_empty() {
+            raft::next_poll(BUSY_POLL_INTERVAL).await;
         }
         if !page.more && applied.changed().await.is_err() {
             return;

@@ -12,7 +12,7 @@ use std::{
 use kit::Probe;
 use model::{ResourceId, ResourceSpec};
 use parking_lot::Mutex;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 /// Beyond this number, a probe is built for each run.
 const MAX_PROBES: usize = 10_000;
@@ -40,7 +40,7 @@ impl ProbeCache {
 
     async fn sweep(cache: Weak<Self>) {
         while cache.upgrade().map(|cache| cache.expire(Instant::now())).is_some() {
-            sleep(SWEEP_INTERVAL).await;
+            raft::next_poll(SWEEP_INTERVAL).await;
         }
     }
 
