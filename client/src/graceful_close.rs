@@ -53,22 +53,30 @@ pub async fn shut_down(stream: &mut impl Stream) -> u64 {
 }
 
 /// A connection that is closed gracefully when it is dropped, including on errors and timeouts.
-pub struct CloseOnDrop(Option<Box<dyn Stream>>);
+pub struct CloseOnDrop {
+    stream: Option<Box<dyn Stream>>,
+    is_drained: bool,
+}
 
 impl CloseOnDrop {
     /// Wraps a connection.
     pub fn new(stream: impl Stream) -> Self {
-        Self(Some(Box::new(stream)))
+        Self { stream: Some(Box::new(stream)), is_drained: false }
+    }
+
+    /// Records that the server has nothing more to send. Closing the socket then causes no reset, and needs no task.
+    pub fn mark_drained(&mut self) {
+        self.is_drained = true;
     }
 
     fn stream(&mut self) -> Pin<&mut Box<dyn Stream>> {
-        Pin::new(self.0.as_mut().expect("only `drop` takes the stream"))
+        Pin::new(self.stream.as_mut().expect("only `drop` takes the stream"))
     }
 }
 
 impl Drop for CloseOnDrop {
     fn drop(&mut self) {
-        if let Some(stream) = self.0.take() {
+        if let Some(stream) = self.stream.take().filter(|_| !self.is_drained) {
             close(stream);
         }
     }

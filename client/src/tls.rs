@@ -13,6 +13,7 @@ mod options;
 mod pem;
 mod reasons;
 mod roots;
+mod verified;
 mod verifier;
 
 use std::{io, net::SocketAddr, sync::Arc, time::Duration};
@@ -258,21 +259,21 @@ impl Session {
     ) -> (Option<Expiry>, Result<(), ProbeError>) {
         let (_, connection) = self.stream.get_ref();
         let chain: &[CertificateDer<'_>] = connection.peer_certificates().unwrap_or_default();
-        let first = Expiry::of_linked(chain);
+        let first = || Expiry::of_linked(chain);
         let Some(verifier) = &credentials.verifier else {
-            return (first, Ok(()));
+            return (first(), Ok(()));
         };
         if chain.is_empty() {
             return (None, Err(ProbeError::failed("TLS: the server has no certificate")));
         }
         if !self.proof.is_key_proven() {
-            return (first, Err(ProbeError::failed(reasons::unproven(chain))));
+            return (first(), Err(ProbeError::failed(reasons::unproven(chain))));
         }
         match verifier.verify(chain, &identity.name) {
             Ok(expiry) => (Some(expiry), Ok(())),
             Err(error) => {
                 let reason = reasons::invalid_certificate(&error, chain, &identity.text);
-                (first, Err(ProbeError::failed(reason)))
+                (first(), Err(ProbeError::failed(reason)))
             }
         }
     }

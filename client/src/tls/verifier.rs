@@ -12,7 +12,10 @@ use webpki::{
     EndEntityCert, Error, InvalidNameContext, KeyUsage, VerifiedPath, anchor_from_trusted_cert,
 };
 
-use super::certificate::{self, Expiry};
+use super::{
+    certificate::{self, Expiry},
+    verified::VerifiedChains,
+};
 
 /// Maximum number of alternative paths to a CA that are tried. Few certificates have even two.
 const MAX_PATHS: usize = 4;
@@ -30,6 +33,7 @@ pub(crate) struct ChainVerifier {
     expiries: Vec<Expiry>,
     /// The certificates from `ca_file`, each of which may be a server's own.
     pinned: Vec<CertificateDer<'static>>,
+    verified: VerifiedChains,
 }
 
 impl ChainVerifier {
@@ -42,7 +46,13 @@ impl ChainVerifier {
         found.sort_by(|(one, _), (other, _)| other.cmp(one));
         let (expiries, anchors): (Vec<_>, Vec<_>) = found.into_iter().unzip();
         let algorithms = provider.signature_verification_algorithms.all;
-        (!anchors.is_empty()).then(|| Self { algorithms, anchors, expiries, pinned: Vec::new() })
+        (!anchors.is_empty()).then(|| Self {
+            algorithms,
+            anchors,
+            expiries,
+            pinned: Vec::new(),
+            verified: VerifiedChains::default(),
+        })
     }
 
     /// Like [`Self::of`], for the certificates from `ca_file`.
@@ -52,7 +62,13 @@ impl ChainVerifier {
     ) -> Option<Self> {
         let algorithms = provider.signature_verification_algorithms.all;
         let (anchors, expiries) = (Vec::new(), Vec::new());
-        let alone = Self { algorithms, anchors, expiries, pinned: Vec::new() };
+        let alone = Self {
+            algorithms,
+            anchors,
+            expiries,
+            pinned: Vec::new(),
+            verified: VerifiedChains::default(),
+        };
         let verifier = Self::of(&pinned, provider).unwrap_or(alone);
         let usable =
             !verifier.anchors.is_empty() || pinned.iter().any(|c| certificate::read(c).is_some());
@@ -61,6 +77,15 @@ impl ChainVerifier {
 
     /// Verifies a chain, its dates and its name. Returns the time at which it stops being valid.
     pub(super) fn verify(
+        &self,
+        chain: &[CertificateDer<'_>],
+        name: &ServerName<'_>,
+    ) -> Result<Expiry, Error> {
+        let verify = || self.verify_uncached(chain, name);
+        self.verified.get_or_verify(chain, name, UnixTime::now(), verify)
+    }
+
+    fn verify_uncached(
         &self,
         chain: &[CertificateDer<'_>],
         name: &ServerName<'_>,

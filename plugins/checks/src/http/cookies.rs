@@ -15,16 +15,18 @@ pub(super) struct CookieJar(CookieStore);
 impl CookieJar {
     /// Stores the cookies that a response sets. Invalid cookies are ignored, as in browsers.
     pub(super) fn store(&mut self, headers: &HeaderMap, from: &Hop) {
-        let from = from.cookie_url();
         for cookie in headers.get_all(SET_COOKIE) {
             let text = String::from_utf8_lossy(cookie.as_bytes());
-            self.0.parse(&text, &from).ok();
+            self.0.parse(&text, &from.cookie_url()).ok();
         }
     }
 
     /// Builds the `Cookie` header for a request from the stored cookies and the configured ones that they do not
     /// override. Configured cookies go only to the configured host.
     pub(super) fn header(&self, declared: &HeaderMap, to: &Hop) -> Option<HeaderValue> {
+        if self.0.iter_any().next().is_none() && !declared.contains_key(COOKIE) {
+            return None;
+        }
         let to_url = to.cookie_url();
         let stored: Vec<_> = self.0.get_request_values(&to_url).collect();
         let declared = declared.get(COOKIE).filter(|_| to.on_configured_host);

@@ -5,7 +5,7 @@
 
 use std::{cell::OnceCell, net::SocketAddr, sync::Arc, time::Duration};
 
-use client::{Budget, Client, Phase, ProbeError, tls::Peer};
+use client::{Budget, Client, Phase, ProbeError, graceful_close::CloseOnDrop, tls::Peer};
 use kit::{ProbeResult, Shared, conclude};
 use model::{Miss, Outcome, outcome::sanitize, spec::Origin};
 use serde_json::{Value, json};
@@ -132,6 +132,7 @@ async fn exchange(
     let request = plan.request(&step, &plan.headers, None)?;
     let address: SocketAddr = ([127, 0, 0, 1], 80).into();
     let late = || ProbeError::timed_out(Phase::Waiting, address);
+    let (near, _) = super::sniff::SniffingStream::new(CloseOnDrop::new(near));
     let response = http1::send(near, request, Peer::plain(address));
     let response = budget.run(response, late).await?;
     measurements.status = Some(response.status());

@@ -8,14 +8,17 @@ mod head;
 
 use std::io;
 
-use client::{Phase, ProbeError, graceful_close::Stream, tls::Peer};
+use client::{Phase, ProbeError, graceful_close::CloseOnDrop, tls::Peer};
 use hyper::{Method, Request, body::Bytes};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 
 pub(super) use self::{body::BodyReader, head::MAX_HEAD};
-use super::response::{Body, HttpResponse};
+use super::{
+    response::{Body, HttpResponse},
+    sniff::SniffingStream,
+};
 
-type Reader = BufReader<Box<dyn Stream>>;
+type Reader = BufReader<SniffingStream<CloseOnDrop>>;
 
 /// The reason that a response cannot be read.
 enum ReadError {
@@ -50,7 +53,7 @@ impl ReadError {
 
 /// Sends a request over a dedicated connection and reads the response head.
 pub(super) async fn send(
-    mut stream: impl Stream,
+    mut stream: SniffingStream<CloseOnDrop>,
     request: Request<Bytes>,
     peer: Peer,
 ) -> Result<HttpResponse, ProbeError> {
@@ -58,7 +61,7 @@ pub(super) async fn send(
     if stream.write_all(&encode(&request)).await.is_ok() {
         stream.flush().await.ok();
     }
-    let mut reader: Reader = BufReader::new(Box::new(stream));
+    let mut reader: Reader = BufReader::new(stream);
     let broken = |error: ReadError| error.classify(Phase::Waiting, &peer);
     let mut head = head::read(&mut reader).await.map_err(broken)?;
     let body = BodyReader::new(reader, request.method(), &mut head).map_err(broken)?;
@@ -69,7 +72,9 @@ fn encode(request: &Request<Bytes>) -> Vec<u8> {
     let (method, body) = (request.method(), request.body());
     let mut bytes = format!("{method} {} HTTP/1.1\r\n", request.uri()).into_bytes();
     for (name, value) in request.headers() {
-        bytes.extend([name.as_str().as_bytes(), b": ", value.as_bytes(), b"\r\n"].concat());
+        for part in [name.as_str().as_bytes(), b": ", value.as_bytes(), b"\r\n"] {
+            bytes.extend_from_slice(part);
+        }
     }
     // Some servers respond with 411 to these methods unless even an empty body has a length.
     if !body.is_empty() || [Method::POST, Method::PUT, Method::PATCH].contains(method) {

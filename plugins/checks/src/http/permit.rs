@@ -51,6 +51,9 @@ impl SecretGuard {
             let servers = tls_destinations(&self.routing, &hop.url);
             self.certificates.authorize(secrets, self.origin, &servers)?;
         }
+        if self.secrets.is_empty() && self.proxy_secret.is_none() {
+            return Ok(());
+        }
         let destinations =
             if hop.on_configured_host { self.routing.destinations(&hop.url) } else { Vec::new() };
         let own =

@@ -56,6 +56,10 @@ impl<S> SniffingStream<S> {
         let prefix = Arc::new(ResponsePrefix::default());
         (Self { inner, prefix: Arc::clone(&prefix), missing: FRAME_HEAD }, prefix)
     }
+
+    pub(super) fn get_mut(&mut self) -> &mut S {
+        &mut self.inner
+    }
 }
 
 impl<S: AsyncRead + Unpin> AsyncRead for SniffingStream<S> {

@@ -28,6 +28,10 @@ impl Closer {
 
     /// Closes a connection in the background. `received` holds the bytes that were already read.
     pub(super) fn close(&self, mut stream: TcpStream, mut received: Vec<u8>) {
+        // A server that has closed its side needs nothing more.
+        if stream.try_read_buf(&mut received).is_ok_and(|length| length == 0) {
+            return;
+        }
         let next_wait = Arc::clone(&self.0);
         in_background(async move {
             let wait = *next_wait.lock();

@@ -16,7 +16,6 @@ use client::{
 use futures_util::future::BoxFuture;
 use kit::{CheckContext, CheckKind, Probe, ProbeResult, Prober, Shared, conclude};
 use model::{Metrics, Outcome, spec::Origin};
-use regex::bytes::Regex;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::TcpStream,
@@ -65,7 +64,6 @@ struct TcpProbe {
 
 struct Expected {
     text: String,
-    finder: Regex,
 }
 
 impl TcpProbe {
@@ -74,7 +72,7 @@ impl TcpProbe {
         let endpoint = Endpoint::parse(&check.address)
             .ok_or_else(|| format!("{:?} is not host:port", check.address))?;
         let expect = check.expect.as_deref().filter(|text| !text.is_empty());
-        let expect = expect.map(Expected::new).transpose()?;
+        let expect = expect.map(|text| Expected { text: text.to_owned() });
         Ok(Self {
             shared,
             origin: check_context,
@@ -120,7 +118,7 @@ impl TcpProbe {
             return Ok(());
         };
         let sent_at = Instant::now();
-        while !expected.finder.is_match(response) {
+        while memchr::memmem::find(response, expected.text.as_bytes()).is_none() {
             response.reserve(4_096);
             if response.len() >= MAX_RESPONSE_BYTES
                 || stream.read_buf(response).await.map_err(broken)? == 0
@@ -148,11 +146,6 @@ impl Probe for TcpProbe {
 }
 
 impl Expected {
-    fn new(text: &str) -> Result<Self, String> {
-        let finder = Regex::new(&regex::escape(text)).map_err(|error| error.to_string())?;
-        Ok(Self { text: text.to_owned(), finder })
-    }
-
     fn mismatch(&self, peer: SocketAddr, response: &[u8]) -> ProbeError {
         if response.is_empty() {
             return ProbeError::failed(format!(

@@ -69,7 +69,13 @@ impl BodyReader {
 
     /// Returns the next part of the body, or `None` at its end. Must not be called again after it was cancelled.
     pub(in crate::http) async fn next(&mut self, peer: &Peer) -> Result<Option<Bytes>, ProbeError> {
-        self.read().await.map_err(|error| error.classify(Phase::Body, peer))
+        let part = self.read().await.map_err(|error| error.classify(Phase::Body, peer))?;
+        let has_reached_length = part.is_some() && matches!(self.framing, Framing::Length(0));
+        // A TLS server still sends `close_notify`.
+        if has_reached_length && self.reader.buffer().is_empty() && !peer.is_secured() {
+            self.reader.get_mut().get_mut().mark_drained();
+        }
+        Ok(part)
     }
 
     async fn read(&mut self) -> Result<Option<Bytes>, ReadError> {
