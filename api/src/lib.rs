@@ -15,6 +15,7 @@ mod approvals;
 mod backup;
 mod body;
 mod cluster;
+mod commit_delay;
 mod config;
 mod cost;
 mod coverage;

@@ -13,6 +13,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{
     access::{AttemptQueue, Caller, OidcAuth, ProxyAuth, RateLimits},
+    commit_delay::CommitDelay,
     cost::CostHook,
     hosts::Hosts,
     layer::LargeReads,
@@ -47,6 +48,7 @@ struct Inner {
     pending_websockets: Arc<Semaphore>,
     agent_sockets: Arc<Semaphore>,
     pushes: Semaphore,
+    commit_delay: CommitDelay,
     connections: Arc<Semaphore>,
     watches: Arc<Semaphore>,
     streams: Arc<Semaphore>,
@@ -242,6 +244,7 @@ impl ApiState {
             agent_sockets: Arc::new(Semaphore::new(
                 hooks.limits.agents.min(hooks.limits.connections / 4 * 3),
             )),
+            commit_delay: CommitDelay::default(),
             pushes: Semaphore::new((hooks.limits.in_flight / 4).max(1)),
             connections: Arc::new(Semaphore::new(hooks.limits.connections)),
             watches: Arc::new(Semaphore::new(hooks.limits.watches)),
@@ -348,6 +351,10 @@ impl ApiState {
     /// Permits for streamed observations. They are separate, so that streams compete only with each other.
     pub(crate) fn pushes(&self) -> &Semaphore {
         &self.0.pushes
+    }
+
+    pub(crate) fn commit_delay(&self) -> &CommitDelay {
+        &self.0.commit_delay
     }
 
     /// Permits for connections, shared by all listeners.

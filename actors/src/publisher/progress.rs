@@ -10,7 +10,7 @@ use tokio::time::{Instant, timeout};
 
 use super::error::PublishError;
 
-/// Minimum interval between cursor proposals (SEMANTICS 9).
+/// Interval between cursor proposals (SEMANTICS 9). Busy shards propose at the same moment, and share an fsync.
 const COMMIT_INTERVAL: Duration = Duration::from_secs(1);
 /// Timeout for a proposal; a shard without a quorum never responds.
 const PROPOSAL_TIMEOUT: Duration = Duration::from_secs(5);
@@ -35,7 +35,7 @@ pub(super) struct Progress {
     high_water_mark: Offset,
     /// The replicated cursor offset.
     committed: Option<Offset>,
-    tried_at: Option<Instant>,
+    next_proposal_at: Option<Instant>,
     /// At most one is in flight, because two could commit in either order.
     proposal: Option<Proposal>,
 }
@@ -114,7 +114,7 @@ impl Progress {
     /// Returns when the cursor should next be proposed; `None` if there is no need.
     pub(super) fn due(&self) -> Option<Instant> {
         let due = self.is_ahead() && self.proposal.is_none();
-        due.then(|| self.tried_at.map_or_else(Instant::now, |at| at + COMMIT_INTERVAL))
+        due.then(|| self.next_proposal_at.unwrap_or_else(Instant::now))
     }
 
     /// Proposes the cursor if it has advanced and no proposal is in flight.
@@ -123,7 +123,7 @@ impl Progress {
         if self.proposal.is_some() || !self.is_ahead() {
             return;
         }
-        self.tried_at = Some(Instant::now());
+        self.next_proposal_at = Some(raft::next_poll(COMMIT_INTERVAL).deadline());
         let change = Change::Tell { session: self.session, offset, position };
         let committed = async move { Ok(cursor_ref.change(Offset(0), change).await?.offset) };
         self.proposal = Some(committed.boxed());

@@ -23,6 +23,9 @@ use super::{
 /// Maximum events per batch, and maximum unacknowledged events in flight.
 const BATCH_SIZE: usize = 512;
 const MAX_IN_FLIGHT: u64 = 4 * BATCH_SIZE as u64;
+/// New events wait up to this long for the receipt of a partial batch, as in Nagle's algorithm (RFC 896). A sink that
+/// falls behind thus gets fewer and larger batches, and an idle one gets each event at once.
+const MAX_LINGER: Duration = Duration::from_millis(25);
 /// A sink that sends no receipt for this long counts as hung.
 const RECEIPT_TIMEOUT: Duration = Duration::from_secs(if cfg!(test) { 3 } else { 30 });
 
@@ -42,6 +45,7 @@ struct InFlightBatch {
 enum Wakeup {
     Stop,
     Applied,
+    LingerEnded,
     Closed,
     Receipt(Result<SinkPosition, SinkError>),
     Committed(Result<(), PublishError>),
@@ -102,15 +106,16 @@ impl<'a> Session<'a> {
             if self.progress.is_superseded(self.publisher.target().cursor().as_ref()) {
                 return Err(PublishError::Outdated { shard: self.publisher.shard });
             }
+            let linger = self.linger();
             if stop.is_cancelled() {
                 if self.in_flight.is_empty() {
                     return Ok(());
                 }
-            } else if self.has_capacity() && self.send_more().await? {
+            } else if linger.is_none() && self.has_capacity() && self.send_more().await? {
                 continue;
             }
-            match self.wait(stop).await {
-                Wakeup::Stop | Wakeup::Applied => {}
+            match self.wait(stop, linger).await {
+                Wakeup::Stop | Wakeup::Applied | Wakeup::LingerEnded => {}
                 Wakeup::Closed => return Ok(()),
                 Wakeup::Receipt(sink_position) => self.received(sink_position?)?,
                 Wakeup::Committed(outcome) => self.on_committed(outcome)?,
@@ -118,6 +123,12 @@ impl<'a> Session<'a> {
                 Wakeup::Hung => return Err(self.hung()),
             }
         }
+    }
+
+    /// Returns the time until which new events wait, if they do.
+    fn linger(&self) -> Option<Instant> {
+        let partial = self.in_flight.back().filter(|sent| sent.events < BATCH_SIZE as u64)?;
+        Some(partial.at + MAX_LINGER).filter(|until| *until > Instant::now())
     }
 
     fn has_capacity(&self) -> bool {
@@ -157,7 +168,7 @@ impl<'a> Session<'a> {
     }
 
     /// Waits until there is something to do.
-    async fn wait(&mut self, stop: &CancellationToken) -> Wakeup {
+    async fn wait(&mut self, stop: &CancellationToken, linger: Option<Instant>) -> Wakeup {
         let (stopping, in_flight) = (stop.is_cancelled(), !self.in_flight.is_empty());
         if !in_flight {
             if self.began.elapsed() > STABLE_AFTER {
@@ -175,7 +186,8 @@ impl<'a> Session<'a> {
             () = at(due) => Wakeup::CommitDue,
             // Polled before the timeout, so that a receipt that has arrived always wins.
             sink_position = connection.receipt() => Wakeup::Receipt(sink_position),
-            changed = applied.changed(), if !stopping => match changed {
+            () = at(linger) => Wakeup::LingerEnded,
+            changed = applied.changed(), if !stopping && linger.is_none() => match changed {
                 Ok(()) => Wakeup::Applied,
                 Err(_) => Wakeup::Closed,
             },

@@ -102,6 +102,7 @@ async fn ingest_all(
     api: &ApiState,
     observations: BTreeMap<ResourceId, Vec<IndexedObservation>>,
 ) -> Vec<RejectedObservation> {
+    let _in_progress = api.commit_delay().enter(observations.len()).await;
     let until = Instant::now() + api.limits().write_timeout();
     let each = observations.into_iter().map(|(id, observations)| async move {
         let mut rejected: Vec<RejectedObservation> = Vec::new();

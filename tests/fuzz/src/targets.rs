@@ -35,7 +35,9 @@ const TARGETS: &[(&str, Property)] = &[
     ("port_lists", checks::fuzzing::port_lists),
     ("postgres_frames", databases::fuzzing::postgres_frames),
     ("promql", promql),
+    ("pulsar_batch", sink_pulsar::fuzz_batch),
     ("push", wire::fuzzing::push),
+    ("query_response", query_response),
     ("rdap", checks::fuzzing::rdap),
     ("record", raft::fuzzing::record),
     ("redis_info", databases::fuzzing::redis_info),
@@ -138,9 +140,26 @@ fn promql(bytes: &[u8]) {
         Err(error) => assert!(error.to_string().starts_with("parse error"), "{error}"),
     }
     let scope = "team=a".parse().expect("it is a selector");
-    let rewritten = promql::restrict(&text, &scope).and_then(|text| promql::Query::parse(&text));
+    let labels = promql::StoreLabels {
+        external: series::Labels::of([("job", "eu")]),
+        added: series::Labels::default(),
+    };
+    let rewritten =
+        promql::restrict(&text, &scope, &labels).and_then(|text| promql::Query::parse(&text));
     for matchers in rewritten.iter().flat_map(promql::Query::selectors) {
         assert!(matchers.iter().any(|one| one.name == "team" && one.value == "a"), "{text}");
+    }
+}
+
+/// The result of a query to an external store.
+fn query_response(bytes: &[u8]) {
+    for series in
+        promql::response::value(bytes).into_iter().flat_map(promql::QueryValue::into_series)
+    {
+        assert!(series.samples.times.is_sorted());
+        for (_, histogram) in &series.samples.histograms {
+            drop(promql::buckets(histogram));
+        }
     }
 }
 

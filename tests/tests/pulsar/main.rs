@@ -56,7 +56,9 @@ async fn integration_pulsar_semantics_10_nothing_is_lost_whatever_is_killed() ->
     let Some(mut broker) = exclusive().await? else { return Ok(()) };
     let shards = Shards::open(Options::in_memory("home", SHARDS)).await?;
     for round in 0..4_u64 {
-        let publishing = Publishing::start(&shards, settings(&broker, "killed"))?;
+        let mut settings = settings(&broker, "killed");
+        settings.target.batching = round >= 2;
+        let publishing = Publishing::start(&shards, settings)?;
         let numbers = round * 200..round * 200 + 200;
         if round % 2 == 0 {
             declare(&shards, numbers).await?;

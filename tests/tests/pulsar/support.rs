@@ -76,6 +76,7 @@ pub(crate) fn settings(broker: &Broker, topic: &str) -> PulsarSettings {
         tls: PulsarTls::default(),
         auth: PulsarAuth::None,
         compression: PulsarCompression::Zstd,
+        batching: false,
         subscription_prefix: String::new(),
     };
     PulsarSettings { name: "pulsar".to_owned(), target, shards: SHARDS }

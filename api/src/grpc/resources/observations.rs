@@ -149,6 +149,7 @@ async fn process_batch(
         let id = observation.resource_id.chars().take(MAX_ID_CHARS).collect();
         by_resource.entry(id).or_default().push((index, observation));
     }
+    let _in_progress = api.commit_delay().enter(by_resource.len()).await;
     let each = by_resource.into_iter().map(|(id, observations)| async move {
         let mut outcomes = Vec::with_capacity(observations.len());
         for (index, observation) in observations {

@@ -11,8 +11,9 @@ use tracing::debug;
 use super::{
     PulsarSink,
     commands::{self, EPOCH_PRODUCER, PRODUCER},
+    entry::{ProducerInfo, batched},
     incarnation::{self, Identity},
-    message::{ProducerInfo, SCHEMA, outgoing},
+    message::{SCHEMA, outgoing},
     tail::{self, Consumer, PartitionRef, PartitionState, to_message_id},
     topic::MessageId,
     wire::BrokerConnection,
@@ -116,9 +117,13 @@ impl<'a> PulsarConnection<'a> {
     }
 
     async fn send_all(&mut self, batch: &Batch) -> Result<(), SinkError> {
-        for outgoing in outgoing(batch, &self.sink.cluster) {
-            let last = outgoing.last;
-            self.wire.feed(outgoing.message(&self.sender, self.sequence))?;
+        let mut entries = outgoing(batch, &self.sink.cluster, self.sender.epoch);
+        if self.sink.settings.target.batching {
+            entries = batched(entries);
+        }
+        for entry in entries {
+            let last = entry.last;
+            self.wire.feed(entry.into_command(&self.sender, self.sequence))?;
             self.in_flight.send(last);
             self.sent.push_back((self.sequence, last));
             self.sequence += 1;

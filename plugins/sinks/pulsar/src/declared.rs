@@ -33,6 +33,8 @@ pub(super) struct RawPulsarTarget {
     #[serde(default)]
     compression: PulsarCompression,
     #[serde(default)]
+    batching: bool,
+    #[serde(default)]
     subscription_prefix: String,
 }
 
@@ -48,6 +50,7 @@ impl From<RawPulsarTarget> for PulsarTarget {
             tls: raw.tls,
             auth: token.or(issued).unwrap_or_default(),
             compression: raw.compression,
+            batching: raw.batching,
             subscription_prefix: raw.subscription_prefix,
         }
     }
@@ -165,6 +168,13 @@ sinks:
             "How messages are compressed.",
         )
         .or(Absent::Implied("\"none\"")),
+        Key::new(
+            "batching",
+            ValueType::Bool,
+            "Send events in batches, which cost the broker less at thousands of events per second. Backlogs then \
+             count batches, and `Key_Shared` subscriptions no longer route by resource.",
+        )
+        .or(Absent::Implied("false")),
     ];
 
     fn validate(document: &Map<String, Value>, found: &mut KeyProblems) {

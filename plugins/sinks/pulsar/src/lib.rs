@@ -12,6 +12,7 @@ mod channel;
 mod commands;
 mod connection;
 mod declared;
+mod entry;
 mod frame;
 mod hosts;
 mod http;
@@ -39,7 +40,7 @@ use self::{
 
 pub use access::PulsarAuth;
 pub use client::tls::TlsFiles as PulsarTls;
-pub use message::PulsarCompression;
+pub use entry::{PulsarCompression, fuzz_batch};
 pub use oauth2::PulsarOAuth2;
 pub use reader::{OnMessage, ReadPosition, TopicReader};
 
@@ -65,6 +66,8 @@ pub struct PulsarTarget {
     pub auth: PulsarAuth,
     /// The compression of message bodies.
     pub compression: PulsarCompression,
+    /// True if events that are sent together share an entry of the topic.
+    pub batching: bool,
     /// Prefix for subscription names. With the authorization mode `Prefix`, the broker requires the node's role here.
     pub subscription_prefix: String,
 }

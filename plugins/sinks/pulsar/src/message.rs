@@ -4,32 +4,20 @@
 
 use std::{borrow::Cow, collections::BTreeMap};
 
-use client::clock;
-use kit::sink::{Attributes, Batch, EventStamp, Gap, Tail};
-use model::{
-    Offset, ShardId,
-    delivery::Span,
-    event::{ClusterIdentity, Event},
-};
+use kit::sink::{Attributes, Batch, EventStamp, Tail};
+use model::{Offset, ShardId, delivery::Span, event::ClusterIdentity};
 use pulsar::message::{
-    Message, Payload,
-    proto::{
-        BaseCommand, CommandSend, CompressionType, KeyValue, MessageMetadata, base_command::Type,
-    },
+    Payload,
+    proto::{KeyValue, SingleMessageMetadata},
 };
-use serde::Deserialize;
 use serde_json::{Map, Value};
 
-use super::commands::PRODUCER;
+use super::entry::{Entry, SingleMessage, unpack};
 
 /// The property with the cursor epoch in which a message was sent. Messages sent before a reset are ignored.
 const EPOCH: &str = "sinkepoch";
 /// Properties that are not event attributes.
 const NON_ATTRIBUTE_PROPERTIES: [&str; 3] = ["content-type", EPOCH, FROM];
-/// Maximum size of a body: the broker's default limit.
-const MAX_BODY_BYTES: usize = 5 << 20;
-/// Zstandard's default level.
-const ZSTD_LEVEL: i32 = 3;
 /// The property with the first offset of a gap.
 const FROM: &str = "from";
 
@@ -37,110 +25,49 @@ const FROM: &str = "from";
 /// because a changed schema would stop publishing to existing topics that allow no schema updates.
 pub(super) const SCHEMA: &str = r#"{"type":"record","name":"StatusUpdated","namespace":"io.bellwether","fields":[{"name":"event_id","type":"string"},{"name":"timestamp","type":"string"},{"name":"infrastructure_status","type":{"type":"record","name":"InfrastructureStatus","fields":[{"name":"resource_id","type":"string"},{"name":"resource_type","type":"string"},{"name":"health_status","type":"string"},{"name":"previous_status","type":["null","string"],"default":null},{"name":"reason","type":"string"},{"name":"metrics","type":{"type":"record","name":"Metrics","fields":[{"name":"cpu_usage_percent","type":["null","double"],"default":null},{"name":"memory_usage_percent","type":["null","double"],"default":null},{"name":"pod_count","type":"long"}]}}]}}]}"#;
 
-/// An event or gap to send, with the last offset that it covers.
-pub(super) struct Outgoing {
-    pub(super) last: Offset,
-    key: Option<String>,
-    event: Value,
-    from: Option<Offset>,
-}
-
-/// The metadata common to all messages of a producer.
-pub(super) struct ProducerInfo {
-    pub(super) name: String,
-    pub(super) schema_version: Option<Vec<u8>>,
-    pub(super) epoch: u64,
-    pub(super) compression: PulsarCompression,
-}
-
-/// The compression of message bodies. Each message records it for readers.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum PulsarCompression {
-    /// No compression.
-    #[default]
-    None,
-    /// Zstandard (RFC 8878).
-    Zstd,
-}
-
-/// Converts a batch to messages, its gap first.
-pub(super) fn outgoing(batch: &Batch, cluster: &ClusterIdentity) -> Vec<Outgoing> {
-    let gap = batch.gap.map(|gap: Gap| Outgoing {
-        last: gap.to,
-        key: None,
-        event: gap.to_cloudevent(batch.shard, cluster),
-        from: Some(gap.from),
+/// Converts a batch to one entry per message, its gap first.
+pub(super) fn outgoing(batch: &Batch, cluster: &ClusterIdentity, epoch: u64) -> Vec<Entry> {
+    let gap = batch.gap.map(|gap| {
+        let mut message = to_message(gap.to_cloudevent(batch.shard, cluster), epoch);
+        message.metadata.properties.push(property(FROM, gap.from.to_string()));
+        Entry::new(gap.to, message, false)
     });
-    let event = |event: &Event| Outgoing {
-        last: event.offset,
-        key: Some(event.resource_id.to_string()),
-        event: event.to_cloudevent(cluster),
-        from: None,
+    let events = batch.events.iter().map(|event| {
+        let mut message = to_message(event.to_cloudevent(cluster), epoch);
+        message.metadata.partition_key = Some(event.resource_id.to_string());
+        Entry::new(event.offset, message, true)
+    });
+    gap.into_iter().chain(events).collect()
+}
+
+fn to_message(event: Value, epoch: u64) -> SingleMessage {
+    let Value::Object(mut attributes) = event else { unreachable!("an event is an object") };
+    let data = attributes.remove("data").unwrap_or_default();
+    let data = serde_json::to_vec(&data).expect("a JSON value can be written");
+    let text = |value: Value| match value {
+        Value::String(text) => text,
+        other => other.to_string(),
     };
-    gap.into_iter().chain(batch.events.iter().map(event)).collect()
+    let attributes =
+        attributes.into_iter().map(|(key, value)| KeyValue { key, value: text(value) });
+    let own = [
+        property("content-type", "application/json".to_owned()),
+        property(EPOCH, epoch.to_string()),
+    ];
+    let metadata = SingleMessageMetadata {
+        properties: attributes.chain(own).collect(),
+        payload_size: i32::try_from(data.len()).expect("an event is far below 2 GiB"),
+        ..SingleMessageMetadata::default()
+    };
+    SingleMessage { metadata, data }
 }
 
-impl Outgoing {
-    /// Builds the message with this sequence id.
-    pub(super) fn message(self, producer_info: &ProducerInfo, sequence: u64) -> Message {
-        let is_event = self.from.is_none();
-        let (properties, data) = self.parts(producer_info.epoch);
-        let length = u32::try_from(data.len()).ok();
-        let (compression, data) = producer_info.compression.compress(data);
-        let send =
-            CommandSend { producer_id: PRODUCER, sequence_id: sequence, ..CommandSend::default() };
-        let command =
-            BaseCommand { r#type: Type::Send as i32, send: Some(send), ..BaseCommand::default() };
-        let metadata = MessageMetadata {
-            producer_name: producer_info.name.clone(),
-            sequence_id: sequence,
-            publish_time: clock::now().0.unsigned_abs(),
-            properties: properties.0,
-            partition_key: properties.1,
-            schema_version: producer_info.schema_version.clone().filter(|_| is_event),
-            compression: compression.map(|kind| kind as i32),
-            uncompressed_size: length.filter(|_| compression.is_some()),
-            ..MessageMetadata::default()
-        };
-        Message { command, payload: Some(Payload { metadata, data }) }
-    }
-
-    fn parts(self, epoch: u64) -> ((Vec<KeyValue>, Option<String>), Vec<u8>) {
-        let Value::Object(mut attributes) = self.event else {
-            unreachable!("an event is an object")
-        };
-        let data = attributes.remove("data").unwrap_or_default().to_string().into_bytes();
-        let text = |value: Value| match value {
-            Value::String(text) => text,
-            other => other.to_string(),
-        };
-        let mut properties: Vec<KeyValue> =
-            attributes.into_iter().map(|(key, value)| property(&key, text(value))).collect();
-        properties.push(property("content-type", "application/json".to_owned()));
-        properties.push(property(EPOCH, epoch.to_string()));
-        properties.extend(self.from.map(|from| property(FROM, from.to_string())));
-        ((properties, self.key), data)
-    }
+/// Decodes each message of an entry to an event in CloudEvents 1.0 JSON format, or `None` if it is not an event.
+pub(super) fn events(payload: &Payload) -> impl Iterator<Item = Option<Value>> {
+    unpack(payload).into_iter().map(|message| event(&message))
 }
 
-impl PulsarCompression {
-    /// Compresses a body and returns the codec used, or leaves it uncompressed if that is no smaller.
-    fn compress(self, data: Vec<u8>) -> (Option<CompressionType>, Vec<u8>) {
-        let shorter = match self {
-            Self::None => None,
-            Self::Zstd => zstd::bulk::compress(&data, ZSTD_LEVEL).ok(),
-        };
-        match shorter.filter(|shorter| shorter.len() < data.len()) {
-            Some(shorter) => (Some(CompressionType::Zstd), shorter),
-            None => (None, data),
-        }
-    }
-}
-
-/// Decodes a message to an event in CloudEvents 1.0 JSON format, or `None` if it is not an event.
-pub(super) fn event(payload: &Payload) -> Option<Value> {
-    let Payload { metadata, data } = payload;
+fn event(SingleMessage { metadata, data }: &SingleMessage) -> Option<Value> {
     let mut event: Map<String, Value> = metadata
         .properties
         .iter()
@@ -152,22 +79,8 @@ pub(super) fn event(payload: &Payload) -> Option<Value> {
         return None;
     }
     event.insert("shard".to_owned(), shard.into());
-    event.insert("data".to_owned(), serde_json::from_slice(&body(metadata, data)?).ok()?);
+    event.insert("data".to_owned(), serde_json::from_slice(data).ok()?);
     Some(Value::Object(event))
-}
-
-/// Returns the decompressed body.
-fn body<'a>(metadata: &MessageMetadata, data: &'a [u8]) -> Option<Cow<'a, [u8]>> {
-    let kind = CompressionType::try_from(metadata.compression.unwrap_or_default()).ok()?;
-    match kind {
-        CompressionType::None => Some(Cow::Borrowed(data)),
-        CompressionType::Zstd => {
-            let length = usize::try_from(metadata.uncompressed_size?).ok()?;
-            let body = (length <= MAX_BODY_BYTES).then(|| zstd::bulk::decompress(data, length))?;
-            body.ok().map(Cow::Owned)
-        }
-        _ => None,
-    }
 }
 
 fn property(key: &str, value: String) -> KeyValue {
@@ -191,10 +104,27 @@ impl PublishedMessage {
     }
 }
 
-/// Reads the delivery metadata of a message. Returns `None` unless it is from this shard and this incarnation of the
-/// cluster.
+/// Reads the delivery metadata of an entry. Returns `None` unless its messages are consecutive, and from this shard and
+/// this incarnation of the cluster.
 pub(super) fn read(
-    metadata: &MessageMetadata,
+    payload: &Payload,
+    shard: ShardId,
+    cluster: &ClusterIdentity,
+) -> Option<PublishedMessage> {
+    let mut messages =
+        unpack(payload).into_iter().map(|message| read_one(&message.metadata, shard, cluster));
+    let mut all = messages.next()??;
+    for message in messages {
+        let next = message
+            .filter(|next| next.epoch == all.epoch && next.span.first == all.span.last.next())?;
+        all.span.last = next.span.last;
+        all.stamp = next.stamp;
+    }
+    Some(all)
+}
+
+fn read_one(
+    metadata: &SingleMessageMetadata,
     shard: ShardId,
     cluster: &ClusterIdentity,
 ) -> Option<PublishedMessage> {
@@ -226,10 +156,15 @@ pub(super) fn read(
 
 #[cfg(test)]
 mod tests {
-    use kit::testing::{self, batch, cluster};
+    use kit::{
+        sink::Gap,
+        testing::{self, batch, cluster},
+    };
     use model::WallTime;
+    use pulsar::message::proto::CompressionType;
 
     use super::*;
+    use crate::entry::{ProducerInfo, PulsarCompression, batched};
 
     fn sender() -> ProducerInfo {
         let name = "standalone-0-1".to_owned();
@@ -238,15 +173,15 @@ mod tests {
     }
 
     fn messages(batch: &Batch) -> Vec<Payload> {
-        let all = outgoing(batch, &cluster(1, 1)).into_iter().zip(0..);
-        all.map(|(one, n)| one.message(&sender(), n).payload.unwrap()).collect()
+        let all = outgoing(batch, &cluster(1, 1), 3).into_iter().zip(0..);
+        all.map(|(one, n)| one.into_command(&sender(), n).payload.unwrap()).collect()
     }
 
     #[test]
     fn metadata_identifies_the_offsets_and_the_event() {
         let gap = Some(Gap { from: Offset(3), to: Offset(6), time: WallTime(5) });
         let published_message = messages(&Batch { gap, ..batch(2, 7..=8) });
-        let of = |n: usize| read(&published_message[n].metadata, ShardId(2), &cluster(1, 1));
+        let of = |n: usize| read(&published_message[n], ShardId(2), &cluster(1, 1));
         let gap = Span { first: Offset(3), last: Offset(6) };
         assert_eq!(of(0), Some(PublishedMessage { epoch: 3, span: gap, stamp: None }));
         for (n, event) in [(1, testing::event(2, 7)), (2, testing::event(2, 8))] {
@@ -261,11 +196,12 @@ mod tests {
     #[test]
     fn foreign_messages_have_no_metadata() {
         let published_message = messages(&batch(2, [7]));
-        let metadata = &published_message[0].metadata;
-        assert_eq!(read(metadata, ShardId(1), &cluster(1, 1)), None, "another shard");
-        assert_eq!(read(metadata, ShardId(2), &cluster(1, 2)), None, "another incarnation");
-        assert_eq!(read(metadata, ShardId(2), &cluster(2, 1)), None, "another cluster");
-        assert_eq!(read(&MessageMetadata::default(), ShardId(2), &cluster(1, 1)), None);
+        let payload = &published_message[0];
+        assert_eq!(read(payload, ShardId(1), &cluster(1, 1)), None, "another shard");
+        assert_eq!(read(payload, ShardId(2), &cluster(1, 2)), None, "another incarnation");
+        assert_eq!(read(payload, ShardId(2), &cluster(2, 1)), None, "another cluster");
+        let empty = Payload { metadata: Default::default(), data: Vec::new() };
+        assert_eq!(read(&empty, ShardId(2), &cluster(1, 1)), None);
     }
 
     #[test]
@@ -288,8 +224,8 @@ mod tests {
     fn message_decodes_to_the_original_event() {
         let of = |compression| {
             let producer_info = ProducerInfo { compression, ..sender() };
-            let one = outgoing(&batch(2, [7]), &cluster(1, 1)).remove(0);
-            event(&one.message(&producer_info, 0).payload.unwrap())
+            let one = outgoing(&batch(2, [7]), &cluster(1, 1), 3).remove(0);
+            events(&one.into_command(&producer_info, 0).payload.unwrap()).next().unwrap()
         };
         let written = batch(2, [7]).events[0].to_cloudevent(&cluster(1, 1));
         // Properties store all attributes as strings.
@@ -304,35 +240,34 @@ mod tests {
         for compression in [PulsarCompression::None, PulsarCompression::Zstd] {
             assert_eq!(of(compression).map(texts), Some(texts(written.clone())));
         }
-        let foreign = Payload { metadata: MessageMetadata::default(), data: b"{}".to_vec() };
-        assert_eq!(event(&foreign), None);
+        let foreign = Payload { metadata: Default::default(), data: b"{}".to_vec() };
+        assert_eq!(Vec::from_iter(events(&foreign)), [None]);
     }
 
     #[test]
-    fn body_with_a_huge_declared_size_is_rejected() {
-        let metadata = MessageMetadata {
-            compression: Some(CompressionType::Zstd as i32),
-            uncompressed_size: Some(u32::MAX),
-            ..MessageMetadata::default()
-        };
-        assert_eq!(body(&metadata, &[0x28, 0xb5, 0x2f, 0xfd]), None);
+    fn batches_hold_the_same_events_are_limited_in_size_and_exclude_gaps() {
+        let gap = Some(Gap { from: Offset(3), to: Offset(6), time: WallTime(5) });
+        let batch = Batch { gap, ..batch(2, 7..=206) };
+        let producer_info = ProducerInfo { compression: PulsarCompression::Zstd, ..sender() };
+        let entries = batched(outgoing(&batch, &cluster(1, 1), 3)).into_iter();
+        let payloads: Vec<_> =
+            entries.map(|entry| entry.into_command(&producer_info, 0).payload.unwrap()).collect();
+        assert!(payloads.iter().flat_map(events).eq(messages(&batch).iter().flat_map(events)));
+        let span = |n: usize| read(&payloads[n], ShardId(2), &cluster(1, 1)).unwrap().span;
+        assert_eq!(span(1).first, Offset(7));
+        assert_eq!(span(2), Span { first: span(1).last.next(), last: Offset(206) });
     }
 
     #[test]
     fn compressed_body_records_its_codec_and_original_size() {
         let producer_info = ProducerInfo { compression: PulsarCompression::Zstd, ..sender() };
         let plain = messages(&batch(2, [7])).remove(0).data;
-        let one = outgoing(&batch(2, [7]), &cluster(1, 1)).remove(0);
-        let Payload { metadata, data } = one.message(&producer_info, 0).payload.unwrap();
+        let one = outgoing(&batch(2, [7]), &cluster(1, 1), 3).remove(0);
+        let Payload { metadata, data } = one.into_command(&producer_info, 0).payload.unwrap();
         assert_eq!(metadata.compression, Some(CompressionType::Zstd as i32));
         assert_eq!(metadata.uncompressed_size, u32::try_from(plain.len()).ok());
         assert!(data.len() < plain.len(), "{} of {}", data.len(), plain.len());
         assert_eq!(zstd::bulk::decompress(&data, plain.len()).unwrap(), plain);
-        assert_eq!(
-            PulsarCompression::Zstd.compress(vec![1, 2, 3]),
-            (None, vec![1, 2, 3]),
-            "no shorter"
-        );
     }
 
     #[test]

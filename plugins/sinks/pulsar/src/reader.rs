@@ -88,14 +88,14 @@ impl TopicReader {
         let mut consumer =
             Consumer::open(&mut broker_connection, partition, None, CONSUMER).await?;
         while let Some((_, payload)) = consumer.next(&mut broker_connection).await? {
-            if on_message(message::event(&payload)).is_break() {
+            if message::events(&payload).try_for_each(&mut *on_message).is_break() {
                 break;
             }
         }
         consumer.close(&mut broker_connection).await
     }
 
-    /// Follows a partition from a position until the callback breaks. The position advances with each message, so a
+    /// Follows a partition from a position until the callback breaks. The position advances with each entry, so a
     /// retry with it misses nothing that the topic still holds.
     ///
     /// # Errors
@@ -141,7 +141,7 @@ impl TopicReader {
                 continue;
             }
             *position = ReadPosition(At::After(at));
-            if on_message(message::event(&payload)).is_break() {
+            if message::events(&payload).try_for_each(&mut *on_message).is_break() {
                 return Ok(());
             }
         }

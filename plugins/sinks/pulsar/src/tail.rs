@@ -55,7 +55,7 @@ impl PartitionRef<'_> {
         first: &(MessageId, Payload),
     ) -> bool {
         let (position, payload) = first;
-        let Some(sent) = message::read(&payload.metadata, self.shard, self.cluster) else {
+        let Some(sent) = message::read(payload, self.shard, self.cluster) else {
             return false;
         };
         if cursor.position == Some(*position) {
@@ -131,8 +131,7 @@ pub(super) async fn read(
     let (mut reading, from) = SinkScan::begin(cursor, &location);
     if matches!(from, ReadFrom::After(_)) {
         if let Some((position, payload)) = &first
-            && let Some(sent) =
-                message::read(&payload.metadata, partition_ref.shard, partition_ref.cluster)
+            && let Some(sent) = message::read(payload, partition_ref.shard, partition_ref.cluster)
         {
             furthest = Some((sent.tail(), *position));
         }
@@ -140,7 +139,7 @@ pub(super) async fn read(
     }
     let mut foreign = 0_u64;
     while let Some((position, payload)) = first {
-        match message::read(&payload.metadata, partition_ref.shard, partition_ref.cluster) {
+        match message::read(&payload, partition_ref.shard, partition_ref.cluster) {
             Some(sent) => {
                 let tail = sent.tail();
                 if furthest.is_none_or(|(last, _)| last.offset <= tail.offset) {
@@ -264,7 +263,7 @@ impl Consumer {
 }
 
 /// Flow control permits: the number of messages that the broker may still send. The broker counts each message of a
-/// batch (other producers may batch) and sends a whole batch even for one remaining permit, so the balance can be
+/// batch and sends a whole batch even for one remaining permit, so the balance can be
 /// negative and must be made up.
 #[derive(Debug, Default)]
 pub(super) struct FlowPermits(i64);

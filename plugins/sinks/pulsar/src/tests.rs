@@ -70,8 +70,8 @@ impl Fixture {
         let partition = self.partition.lock();
         let messages = partition.entries.iter().flatten();
         messages
-            .filter_map(|payload| message::read(&payload.metadata, ShardId(0), &cluster(1, 1)))
-            .map(|sent| sent.span.last.0)
+            .filter_map(|payload| message::read(payload, ShardId(0), &cluster(1, 1)))
+            .flat_map(|sent| sent.span.first.0..=sent.span.last.0)
             .collect()
     }
 }

@@ -77,6 +77,7 @@ fn target(args: &TopicArgs) -> PulsarTarget {
         topic: topic.unwrap_or_else(|| DEFAULT_TOPIC.to_owned()),
         tls: PulsarTls { ca_file, cert_file, key_file },
         compression: PulsarCompression::None,
+        batching: false,
         subscription_prefix: String::new(),
     }
 }

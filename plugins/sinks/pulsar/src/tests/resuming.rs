@@ -147,3 +147,15 @@ async fn the_error_for_a_last_message_that_never_arrives_names_geo_replication()
     let error = next.await.unwrap_err().to_string();
     assert!(error.contains("geo-replication") && error.contains("3.0.5"), "{error}");
 }
+
+#[tokio::test]
+async fn batches_beyond_the_cursor_are_not_repeated_even_if_batching_is_turned_off() {
+    let mut fixture = Fixture::new().await;
+    fixture.target.batching = true;
+    let stale = fixture.publish(2).await.unwrap();
+    fixture.resume(&stale, 5).await.unwrap();
+    fixture.target.batching = false;
+    fixture.resume(&stale, 7).await.unwrap();
+    assert_eq!(fixture.offsets(), [1, 2, 3, 4, 5, 6, 7]);
+    assert_eq!(fixture.partition.lock().entries.len(), 4);
+}
