@@ -87,5 +87,9 @@ pub fn all() -> Vec<Bench> {
         retention::BENCH,
         viewers::BENCH,
         checks::small::LARGE,
+        checks::HTTPS,
+        checks::nodes::BENCH,
+        checks::small::BURST,
+        events::publish::BENCH,
     ]
 }

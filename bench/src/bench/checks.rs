@@ -1,10 +1,12 @@
-//! Benchmark 4: HTTP and TCP checks, compared with the blackbox exporter on the same targets.
+//! Benchmarks 4 and 29: HTTP, TCP and HTTPS checks, compared with the blackbox exporter on the same targets.
 //!
 //! Bellwether schedules, probes, evaluates and stores; the exporter only probes on request. A small open-loop prober
 //! sends those requests, spread evenly over the interval. The CPU time that Prometheus would spend on scheduling,
 //! parsing and storage is not counted, which favours the exporter.
 
 mod blackbox;
+mod https;
+pub(super) mod nodes;
 mod prober;
 pub(super) mod small;
 
@@ -26,15 +28,27 @@ use crate::{
     report::{Outcome, Row, Target},
 };
 use blackbox::Blackbox;
+use https::HttpsTarget;
 
 pub(super) const BENCH: Bench = Bench {
     number: 4,
     name: "checks",
     description: "10,000 HTTP and TCP checks every 10 s on loopback; vs. the blackbox exporter",
-    run: |plan| run(plan).boxed_local(),
+    run: |plan| async { run(plan, ProbeTargets::plain().await?).await }.boxed_local(),
+};
+
+pub(super) const HTTPS: Bench = Bench {
+    number: 29,
+    name: "https",
+    description: "4,000 HTTPS checks every 10 s, each with a full handshake; vs. the blackbox exporter",
+    run: |plan| {
+        async { run(plan, ProbeTargets::Https(HttpsTarget::start().await?)).await }.boxed_local()
+    },
 };
 
 const CHECKS: usize = 10_000;
+/// Few enough that the exporter and the target fit on two cores.
+const HTTPS_CHECKS: usize = 4_000;
 const INTERVAL: Duration = Duration::from_secs(10);
 /// Number of TCP targets. Each needs its own port, so the TCP checks share them.
 const PORTS: usize = 64;
@@ -42,13 +56,12 @@ const PORTS: usize = 64;
 const WARM_UP: Duration = Duration::from_secs(11);
 const WINDOW: Duration = Duration::from_secs(20);
 
-async fn run(plan: &Plan) -> Result<Outcome> {
-    let targets = ProbeTargets::start().await?;
+async fn run(plan: &Plan, targets: ProbeTargets) -> Result<Outcome> {
     let program = blackbox::available().await;
     let (mut ours, mut peers) = (Vec::new(), Vec::new());
     for (pair, order) in plan.pairs() {
         for side in order {
-            plan.progress(&format!("4 checks: pair {} of {}, {side:?}", pair + 1, plan.pair_count));
+            plan.progress(&format!("checks: pair {} of {}, {side:?}", pair + 1, plan.pair_count));
             match (side, &program) {
                 (Side::Ours, _) => ours.push(measure_ours(plan, &targets).await?),
                 (Side::Peer, Ok(program)) => {
@@ -58,13 +71,13 @@ async fn run(plan: &Plan) -> Result<Outcome> {
             }
         }
     }
-    Ok(outcome(&ours, &peers, program.err().map(|reason| reason.to_string())))
+    Ok(outcome(&targets, &ours, &peers, program.err().map(|reason| reason.to_string())))
 }
 
 /// The targets, which are the same for both sides.
-struct ProbeTargets {
-    http: Targets,
-    tcp: Targets,
+enum ProbeTargets {
+    Plain { http: Targets, tcp: Targets },
+    Https(HttpsTarget),
 }
 
 /// One target.
@@ -74,22 +87,37 @@ enum ProbeTarget {
 }
 
 impl ProbeTargets {
-    async fn start() -> Result<Self> {
+    async fn plain() -> Result<Self> {
         let http = Targets::start(Protocol::Http, CHECKS / 2).await?;
-        Ok(Self { http, tcp: Targets::start(Protocol::Tcp, PORTS).await? })
+        Ok(Self::Plain { http, tcp: Targets::start(Protocol::Tcp, PORTS).await? })
     }
 
     fn get(&self, n: usize) -> ProbeTarget {
-        if n.is_multiple_of(2) {
-            ProbeTarget::Http(self.http.url(n / 2))
-        } else {
-            ProbeTarget::Tcp(self.tcp.address(n % PORTS).to_string())
+        match self {
+            Self::Plain { http, .. } if n.is_multiple_of(2) => ProbeTarget::Http(http.url(n / 2)),
+            Self::Plain { tcp, .. } => ProbeTarget::Tcp(tcp.address(n % PORTS).to_string()),
+            Self::Https(target) => ProbeTarget::Http(target.url(n)),
+        }
+    }
+
+    fn count(&self) -> usize {
+        match self {
+            Self::Plain { .. } => CHECKS,
+            Self::Https(_) => HTTPS_CHECKS,
+        }
+    }
+
+    /// The environment of both sides.
+    fn variables(&self) -> Vec<(&'static str, String)> {
+        match self {
+            Self::Plain { .. } => Vec::new(),
+            Self::Https(target) => vec![target.trust()],
         }
     }
 
     fn config(&self) -> Config {
         let interval = format!("{}s", INTERVAL.as_secs());
-        (0..CHECKS).fold(Config::new().timing(&interval, "3s"), |config, n| {
+        (0..self.count()).fold(Config::new().timing(&interval, "3s"), |config, n| {
             let (kind, check) = match self.get(n) {
                 ProbeTarget::Http(url) => ("ENDPOINT", json!({ "http": { "url": url } })),
                 ProbeTarget::Tcp(address) => {
@@ -110,7 +138,7 @@ struct OurResults {
 }
 
 async fn measure_ours(plan: &Plan, targets: &ProbeTargets) -> Result<OurResults> {
-    let node = ours::start(plan, &targets.config()).await?;
+    let node = ours::start_with(plan, &targets.config(), &targets.variables()).await?;
     tokio::time::sleep(WARM_UP).await;
     let (before, started_at) = (NodeSnapshot::of(&node).await?, std::time::Instant::now());
     tokio::time::sleep(plan.span(WINDOW)).await;
@@ -119,7 +147,7 @@ async fn measure_ours(plan: &Plan, targets: &ProbeTargets) -> Result<OurResults>
     ensure!(ledger.failed == 0, "checks failed: {ledger:?}");
     let cpu = after.cost.cpu_seconds - before.cost.cpu_seconds;
     let checks = after.checks() - before.checks();
-    ensure_enough_checks(checks, took)?;
+    ensure_enough_checks(targets, checks, took)?;
     #[expect(clippy::cast_precision_loss, reason = "slots are far below 2^53")]
     Ok(OurResults {
         per_cpu_second: checks / cpu,
@@ -130,9 +158,9 @@ async fn measure_ours(plan: &Plan, targets: &ProbeTargets) -> Result<OurResults>
 }
 
 /// Fails unless more than 90% of the scheduled checks ran, because the measurement would be invalid.
-fn ensure_enough_checks(checks: f64, took: Duration) -> Result<()> {
+fn ensure_enough_checks(targets: &ProbeTargets, checks: f64, took: Duration) -> Result<()> {
     #[expect(clippy::cast_precision_loss, reason = "checks are few")]
-    let scheduled = CHECKS as f64 * took.as_secs_f64() / INTERVAL.as_secs_f64();
+    let scheduled = targets.count() as f64 * took.as_secs_f64() / INTERVAL.as_secs_f64();
     ensure!(checks > 0.9 * scheduled, "only {checks} of {scheduled:.0} scheduled checks ran");
     Ok(())
 }
@@ -186,8 +214,9 @@ async fn measure_peer(
     program: &std::path::Path,
     targets: &ProbeTargets,
 ) -> Result<PeerResults> {
-    let exporter = Blackbox::start(plan, program).await?;
-    let paths: Vec<String> = (0..CHECKS).map(|n| blackbox::probe_path(&targets.get(n))).collect();
+    let exporter = Blackbox::start(plan, program, &targets.variables()).await?;
+    let paths: Vec<String> =
+        (0..targets.count()).map(|n| blackbox::probe_path(&targets.get(n))).collect();
     let prober = prober::Prober::start(exporter.address(), paths, INTERVAL);
     tokio::time::sleep(WARM_UP).await;
     let (resource_usage, done, started_at) =
@@ -197,17 +226,25 @@ async fn measure_peer(
     let (checks, took) = (prober.done()? - done, started_at.elapsed());
     #[expect(clippy::cast_precision_loss, reason = "checks are few")]
     let checks = checks as f64;
-    ensure_enough_checks(checks, took).context("the blackbox exporter")?;
+    ensure_enough_checks(targets, checks, took).context("the blackbox exporter")?;
     Ok(PeerResults { per_cpu_second: checks / cpu, cores: cpu / took.as_secs_f64() })
 }
 
-fn outcome(ours: &[OurResults], peers: &[PeerResults], missing: Option<String>) -> Outcome {
+fn outcome(
+    targets: &ProbeTargets,
+    ours: &[OurResults],
+    peers: &[PeerResults],
+    missing: Option<String>,
+) -> Outcome {
     let each = |of: fn(&OurResults) -> f64| ours.iter().map(of).collect::<Vec<_>>();
     let theirs = |of: fn(&PeerResults) -> f64| peers.iter().map(of).collect::<Vec<_>>();
-    let workload = "5,000 HTTP + 5,000 TCP, every 10 s";
+    let (workload, min_ratio) = match targets {
+        ProbeTargets::Plain { .. } => ("5,000 HTTP + 5,000 TCP, every 10 s", 5.0),
+        ProbeTargets::Https(_) => ("4,000 HTTPS, every 10 s", 3.0),
+    };
     let mut rows = vec![
         Row::new(workload, "checks per CPU-second")
-            .target(Target::RatioAtLeast(5.0))
+            .target(Target::RatioAtLeast(min_ratio))
             .samples(each(|o| o.per_cpu_second), theirs(|p| p.per_cpu_second)),
         Row::new(workload, "cores in use").samples(each(|o| o.cores), theirs(|p| p.cores)),
         Row::new(workload, "lateness p99 ms")

@@ -7,6 +7,7 @@
 mod arrivals;
 pub(super) mod load;
 mod outage;
+pub(super) mod publish;
 mod raw;
 mod table;
 
@@ -96,14 +97,20 @@ struct BrokerSetup {
     missing: Option<String>,
 }
 
+impl BrokerSetup {
+    async fn start(plan: &Plan, program: PathBuf) -> Result<Self> {
+        let broker = Broker::start_in(program.clone(), plan.directory("pulsar-")?).await?;
+        let missing = pulsar::available().err().map(|reason| format!("{reason:#}"));
+        Ok(Self { program, broker, missing })
+    }
+}
+
 async fn run(plan: &Plan) -> Result<Outcome> {
     let program = match Broker::available().await {
         Ok(program) => program,
         Err(reason) => return Ok(not_run(&reason.to_string())),
     };
-    let broker = Broker::start_in(program.clone(), plan.directory("pulsar-")?).await?;
-    let missing = pulsar::available().err().map(|reason| format!("{reason:#}"));
-    let mut setup = BrokerSetup { program, broker, missing };
+    let mut setup = BrokerSetup::start(plan, program).await?;
     let load = |rate| RateResults { rate, ours: Vec::new(), peers: Vec::new() };
     let (mut loads, mut sample) = (RATES.map(load), None);
     for (pair, order) in plan.pairs() {
@@ -133,7 +140,8 @@ impl RateResults {
         match (side, &sample) {
             (Side::Ours, _) => {
                 let name = format!("events-{}-{pair}", self.rate);
-                let (values, seen) = measure_ours(plan, &setup.broker, &name, self.rate).await?;
+                let (values, seen) =
+                    measure_ours(plan, &setup.broker, &name, self.rate, false).await?;
                 self.ours.push(values);
                 sample.get_or_insert(seen);
             }
@@ -161,9 +169,10 @@ struct Running {
 }
 
 impl Running {
-    async fn start(plan: &Plan, broker: &Broker, name: &str) -> Result<Self> {
+    async fn start(plan: &Plan, broker: &Broker, name: &str, batching: bool) -> Result<Self> {
         let port = free_port()?;
-        let node = ours::start(plan, &config(broker, name).grpc(port)).await?;
+        let node =
+            ours::start(plan, &config(&topic::sink(broker, name, batching)).grpc(port)).await?;
         topic::wait_until_created(broker, name).await?;
         let arrivals = Arrivals::default();
         let topic = follow(broker, name, &arrivals).await?;
@@ -196,8 +205,8 @@ async fn follow(broker: &Broker, name: &str, arrivals: &Arrivals) -> Result<Topi
     Topic::follow(broker, name, move |arrival| arrivals.record(arrival)).await
 }
 
-fn config(broker: &Broker, name: &str) -> Config {
-    let config = Config::new().timing("1h", "3s").without_file().sink(&topic::sink(broker, name));
+fn config(sink: &str) -> Config {
+    let config = Config::new().timing("1h", "3s").without_file().sink(sink);
     load::declarations().fold(config, Config::resource)
 }
 
@@ -206,8 +215,9 @@ async fn measure_ours(
     broker: &Broker,
     name: &str,
     rate: usize,
+    batching: bool,
 ) -> Result<(PublishResults, Sample)> {
-    let running = Running::start(plan, broker, name).await?;
+    let running = Running::start(plan, broker, name, batching).await?;
     let mut rate_results = Pushes::begin(&running.grpc, rate).await?;
     tokio::time::sleep(WARM_UP).await;
     let (begin, used) = (Instant::now(), running.node.process()?.resource_usage()?.cpu_seconds);

@@ -46,9 +46,11 @@ pub(super) fn full_name(name: &str) -> String {
 }
 
 /// Returns the node's sink configuration for a topic.
-pub(super) fn sink(broker: &Broker, name: &str) -> String {
+pub(super) fn sink(broker: &Broker, name: &str, batching: bool) -> String {
     let (url, admin, topic) = (broker.url(), broker.admin_url(), full_name(name));
-    format!("pulsar: {{ url: \"{url}\", admin_url: \"{admin}\", topic: \"{topic}\" }}")
+    // Omitted by default, so that earlier releases can be measured.
+    let batching = if batching { ", batching: true" } else { "" };
+    format!("pulsar: {{ url: \"{url}\", admin_url: \"{admin}\", topic: \"{topic}\"{batching} }}")
 }
 
 /// Creates a topic with as many partitions as a node's topic has.
@@ -154,10 +156,10 @@ impl Arrival {
         self.message.metadata().event_time.context("a message without an event time")
     }
 
-    /// Returns the message id: ledger, entry and partition.
-    pub(super) fn message_id(&self) -> (u64, u64, i32) {
+    /// Returns the message id: ledger, entry, partition and index in the batch.
+    pub(super) fn message_id(&self) -> (u64, u64, i32, i32) {
         let id = self.message.message_id();
-        (id.ledger_id, id.entry_id, id.partition.unwrap_or_default())
+        (id.ledger_id, id.entry_id, id.partition.unwrap_or_default(), id.batch_index())
     }
 
     /// Returns a message of the same size for the peer to send.

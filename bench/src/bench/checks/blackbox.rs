@@ -44,12 +44,17 @@ pub(super) async fn available() -> Result<PathBuf, Missing> {
 }
 
 impl Blackbox {
-    pub(super) async fn start(plan: &Plan, program: &Path) -> Result<Self> {
+    pub(super) async fn start(
+        plan: &Plan,
+        program: &Path,
+        variables: &[(&str, String)],
+    ) -> Result<Self> {
         let directory = plan.directory("blackbox-")?;
         let modules = directory.path().join("blackbox.yml");
         std::fs::write(&modules, MODULES)?;
         let address = format!("127.0.0.1:{}", free_port()?);
         let mut command = Command::new(program);
+        command.envs(variables.iter().cloned());
         command.arg(format!("--config.file={}", modules.display()));
         command.args([&format!("--web.listen-address={address}"), "--log.level=error"]);
         let process = Process::start("blackbox", &mut command, &directory.path().join("log"))?;

@@ -1,4 +1,6 @@
-//! Benchmarks 24 and 28: the whole cost of one node with HTTP checks.
+//! Benchmarks 24, 28 and 31: the whole cost of one node with HTTP checks.
+//!
+//! `BELLWETHER_MAX_CHECKS` leaves out the larger sizes of benchmark 24.
 
 use std::{
     fs,
@@ -10,7 +12,7 @@ use std::{
 use anyhow::{Context, Result, ensure};
 use futures_util::FutureExt;
 use harness::{
-    Config,
+    Config, Node,
     history::Prometheus,
     targets::{Protocol, Targets},
 };
@@ -20,7 +22,7 @@ use tokio::time::sleep;
 use super::{Bench, Blackbox, INTERVAL, WARM_UP, blackbox, ours};
 use crate::{
     component,
-    plan::{Plan, Side},
+    plan::{Plan, Side, size},
     ports::free_port,
     process::Process,
     report::{Outcome, Row, Target},
@@ -40,7 +42,17 @@ pub(in crate::bench) const LARGE: Bench = Bench {
     run: |plan| run_large(plan).boxed_local(),
 };
 
-const METRICS: [&str; 5] =
+pub(in crate::bench) const BURST: Bench = Bench {
+    number: 31,
+    name: "burst",
+    description: "only the start of `large`: 100,000 HTTP checks are declared at once",
+    run: |plan| run_burst(plan).boxed_local(),
+};
+
+const LARGE_COUNT: usize = 100_000;
+const LARGE_INTERVAL: Duration = Duration::from_secs(60);
+
+pub(super) const METRICS: [&str; 5] =
     ["% of a core", "wake-ups/s", "KiB/s written", "resident MiB", "MB on disk"];
 /// The numbers of checks, with the target of each metric.
 const SIZES: [(usize, [Option<f64>; 5]); 3] = [
@@ -54,11 +66,12 @@ const MAX_PEER_CHECKS: usize = 1_000;
 const DISCOVERY_DELAY: Duration = Duration::from_secs(5);
 
 /// One value for each of [`METRICS`].
-type Cost = [f64; 5];
+pub(super) type Cost = [f64; 5];
 
 async fn run(plan: &Plan) -> Result<Outcome> {
     let mut rows = Vec::new();
-    for (count, goals) in SIZES {
+    let max_checks = size("BELLWETHER_MAX_CHECKS", usize::MAX)?;
+    for (count, goals) in SIZES.into_iter().filter(|(count, _)| *count <= max_checks) {
         let targets = Targets::start(Protocol::Http, count).await?;
         let urls: Vec<_> = (0..count).map(|n| targets.url(n)).collect();
         let (mut ours, mut peers) = (Vec::new(), Vec::new());
@@ -91,16 +104,17 @@ async fn run(plan: &Plan) -> Result<Outcome> {
 }
 
 async fn run_large(plan: &Plan) -> Result<Outcome> {
-    const COUNT: usize = 100_000;
-    let targets = Targets::start(Protocol::Http, COUNT).await?;
-    let urls: Vec<_> = (0..COUNT).map(|n| targets.url(n)).collect();
+    let targets = Targets::start(Protocol::Http, LARGE_COUNT).await?;
+    let urls: Vec<_> = (0..LARGE_COUNT).map(|n| targets.url(n)).collect();
     let (mut large, mut usual, mut notes) = (Vec::new(), Vec::new(), Vec::new());
     for side in plan.pairs().flat_map(|(_, order)| order) {
-        let (count, costs) =
-            if side == Side::Ours { (COUNT, &mut large) } else { (COUNT / 10, &mut usual) };
+        let (count, costs) = if side == Side::Ours {
+            (LARGE_COUNT, &mut large)
+        } else {
+            (LARGE_COUNT / 10, &mut usual)
+        };
         plan.progress(&format!("28 large: {count} checks"));
-        let (cost, [first, later]) =
-            measure_ours(plan, &urls[..count], Duration::from_secs(60)).await?;
+        let (cost, [first, later]) = measure_ours(plan, &urls[..count], LARGE_INTERVAL).await?;
         costs.push(cost);
         notes.push(format!("{count} resources: {first} checks missed at the start, {later} later"));
     }
@@ -112,18 +126,46 @@ async fn run_large(plan: &Plan) -> Result<Outcome> {
     Ok(Outcome { rows: rows.collect(), notes, ..Outcome::default() })
 }
 
-/// Returns the cost, and the checks that were missed before and after every resource had its first result.
-async fn measure_ours(
-    plan: &Plan,
-    urls: &[String],
-    interval: Duration,
-) -> Result<(Cost, [u64; 2])> {
+async fn run_burst(plan: &Plan) -> Result<Outcome> {
+    let targets = Targets::start(Protocol::Http, LARGE_COUNT).await?;
+    let urls: Vec<_> = (0..LARGE_COUNT).map(|n| targets.url(n)).collect();
+    let mut missed = Vec::new();
+    for run in 1..=plan.pair_count {
+        plan.progress(&format!("31 burst: run {run} of {}", plan.pair_count));
+        let node = start_and_check(plan, &urls, LARGE_INTERVAL).await?;
+        let ledger =
+            harness::eventually("coverage includes the first checks", LARGE_INTERVAL, async || {
+                let ledger = node.client().ledger().await?;
+                ensure!(ledger.ok + ledger.missed_total() >= LARGE_COUNT as u64, "{ledger:?}");
+                Ok(ledger)
+            })
+            .await?;
+        ensure!(ledger.failed == 0, "checks failed: {ledger:?}");
+        missed.push(f64::from(u32::try_from(ledger.missed_total())?));
+    }
+    let row = Row::new("100,000 checks", "missed until each has a result");
+    let rows = vec![row.target(Target::AtMost(0.0)).samples(missed, Vec::new())];
+    Ok(Outcome { rows, ..Outcome::default() })
+}
+
+/// Starts a node, and waits until each URL has a result.
+async fn start_and_check(plan: &Plan, urls: &[String], interval: Duration) -> Result<Node> {
     let config = Config::new().timing(&format!("{}s", interval.as_secs()), "3s");
     let config = urls.iter().enumerate().fold(config, |config, (n, url)| {
         config.resource(json!({ "type": "ENDPOINT", "name": n.to_string(), "check": { "http": { "url": url } } }))
     });
     let node = ours::start(plan, &config).await?;
     ours::wait_until_checked(&node, urls.len()).await?;
+    Ok(node)
+}
+
+/// Returns the cost, and the checks that were missed before and after every resource had its first result.
+async fn measure_ours(
+    plan: &Plan,
+    urls: &[String],
+    interval: Duration,
+) -> Result<(Cost, [u64; 2])> {
+    let node = start_and_check(plan, urls, interval).await?;
     let at_start = node.client().ledger().await?.missed_total();
     let cost = measure(&[node.process()?], &node.data_dir(), interval).await?;
     let ledger = node.client().ledger().await?;
@@ -132,7 +174,7 @@ async fn measure_ours(
 }
 
 async fn measure_peer(plan: &Plan, urls: &[String]) -> Result<Cost> {
-    let exporter = Blackbox::start(plan, &blackbox::available().await?).await?;
+    let exporter = Blackbox::start(plan, &blackbox::available().await?, &[]).await?;
     let config = json!({ "scrape_configs": [{
         "job_name": "probes", "scrape_interval": "10s", "metrics_path": "/probe",
         "params": { "module": ["http"] }, "static_configs": [{ "targets": urls }],
@@ -152,7 +194,11 @@ async fn measure_peer(plan: &Plan, urls: &[String]) -> Result<Cost> {
 }
 
 #[expect(clippy::cast_precision_loss, reason = "the counts are far below 2^53")]
-async fn measure(processes: &[&Process], data: &Path, interval: Duration) -> Result<Cost> {
+pub(super) async fn measure(
+    processes: &[&Process],
+    data: &Path,
+    interval: Duration,
+) -> Result<Cost> {
     sleep(WARM_UP).await;
     let (before, began) = (counters(processes)?, Instant::now());
     sleep(2 * interval).await;

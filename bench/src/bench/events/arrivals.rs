@@ -25,7 +25,7 @@ pub(super) struct Arrivals(Arc<Mutex<ArrivalLog>>);
 struct ArrivalLog {
     /// Arrival times, by resource and sequence number.
     arrival_times: Vec<Vec<Option<Instant>>>,
-    messages: HashSet<(u64, u64, i32)>,
+    messages: HashSet<(u64, u64, i32, i32)>,
     distinct: usize,
     duplicates: usize,
     /// Only events sent at or after this time, in Unix milliseconds, can set `first`.
@@ -55,6 +55,11 @@ impl Arrivals {
         if is_transition && log.sample.is_none() {
             log.sample = Some(arrival.sample());
         }
+        let next = log.arrival_times.get(resource).map_or(0, Vec::len).max(1);
+        ensure!(
+            sequence <= next,
+            "event {sequence} of resource {resource} arrived before event {next}"
+        );
         log.record(resource, sequence, arrival.at);
         if arrival.sent_ms() >= log.since_ms {
             log.first.get_or_insert(arrival.at);

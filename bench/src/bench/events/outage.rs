@@ -54,7 +54,8 @@ fn length(plan: &Plan) -> Duration {
 
 pub(super) async fn measure(plan: &Plan, broker: &mut Broker) -> Result<Outage> {
     plan.progress("14 events: before the outage");
-    let Running { node, grpc, arrivals, topic } = Running::start(plan, broker, TOPIC).await?;
+    let Running { node, grpc, arrivals, topic } =
+        Running::start(plan, broker, TOPIC, false).await?;
     let mut load = Pushes::begin(&grpc, RATE).await?;
     tokio::time::sleep(WARM_UP).await;
     topic.check()?;

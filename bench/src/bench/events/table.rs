@@ -8,6 +8,8 @@ use crate::{
 
 /// Minimum throughput, as a fraction of the peer's at the same rate.
 const MIN_THROUGHPUT_RATIO: f64 = 0.9;
+/// Maximum p99 latency, relative to the peer's, which neither evaluates nor stores a change before it sends it.
+const MAX_LATENCY_RATIO: f64 = 3.0;
 const MIB: f64 = 1024.0 * 1024.0;
 
 /// All results of the benchmark.
@@ -42,7 +44,7 @@ pub(super) fn outcome(measured: &Measured) -> Outcome {
     }
 }
 
-fn steady_state_rows(rate_results: &RateResults, missing: Option<&str>) -> Vec<Row> {
+pub(super) fn steady_state_rows(rate_results: &RateResults, missing: Option<&str>) -> Vec<Row> {
     let RateResults { rate, ours, peers } = rate_results;
     let workload = workload(*rate);
     let each = |side: &[PublishResults], of: fn(&PublishResults) -> f64| {
@@ -62,7 +64,8 @@ fn steady_state_rows(rate_results: &RateResults, missing: Option<&str>) -> Vec<R
         alone("acknowledged → consumer, p50 ms", |f| f.ack_latency.p50_ms),
         alone("acknowledged → consumer, p99 ms", |f| f.ack_latency.p99_ms),
         both("due → consumer, p50 ms", |f| f.due.p50_ms),
-        both("due → consumer, p99 ms", |f| f.due.p99_ms),
+        both("due → consumer, p99 ms", |f| f.due.p99_ms)
+            .target(Target::RatioAtMost(MAX_LATENCY_RATIO)),
         Row::new(workload.clone(), "peer: due → receipt, p50 ms")
             .samples(Vec::new(), each(peers, |f| f.ack_latency.p50_ms)),
         Row::new(workload.clone(), "peer: due → receipt, p99 ms")

@@ -88,7 +88,7 @@ async fn start(plan: &Plan, program: PathBuf) -> Result<Broker> {
 
 async fn measure(plan: &Plan, broker: &Broker, pair: usize) -> Result<(EndToEndResults, Sample)> {
     let (flips, name) = (Flips::serve(RESOURCES).await?, format!("flips-{pair}"));
-    let config = config(&flips).without_file().sink(&topic::sink(broker, &name));
+    let config = config(&flips).without_file().sink(&topic::sink(broker, &name, false));
     let node = ours::start(plan, &config).await?;
     topic::wait_until_created(broker, &name).await?;
     let stage_timings = Arc::new(Mutex::new(StageTimings::new(Clock::now()?)));
