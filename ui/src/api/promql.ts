@@ -40,6 +40,9 @@ export interface QueryResult {
 /** Maximum number of series requested per query. */
 export const MAX_SERIES = 100;
 
+/** Shorter than the timeout of a request, so that the node can report what it was waiting for. */
+const QUERY_TIMEOUT = "28s";
+
 type Sample = [number, string];
 type NativeBucket = [boundaryRule: number, lower: string, upper: string, count: string];
 type NativeSample = [number, { buckets?: NativeBucket[] }];
@@ -71,7 +74,7 @@ function parseHistogram([time, { buckets = [] }]: NativeSample): HistogramSample
 
 /** Calls an endpoint that also accepts its parameters as a form, which a variable with many values needs. */
 async function getOrPost<T>(path: string, parameters: QueryParams, signal?: AbortSignal): Promise<T> {
-  const url = buildUrl(path, parameters);
+  const url = buildUrl(path, { ...parameters, timeout: QUERY_TIMEOUT });
   if (url.length <= MAX_URL_LENGTH) return get(url, signal);
   const body = new URLSearchParams(url.slice(path.length));
   return (await send(path, { method: "POST", body, signal: withTimeout(signal) })).json();
@@ -166,7 +169,7 @@ export async function labelValues(
   const [start, end] = [period.from, period.to].map((at) => `${at / 1000}`);
   const path = label === undefined ? "/api/v1/labels" : `/api/v1/label/${encodeURIComponent(label)}/values`;
   const parameters = { "match[]": match, start, end, limit: `${limit}` };
-  if (label === undefined || buildUrl(path, parameters).length <= MAX_URL_LENGTH)
+  if (label === undefined || buildUrl(path, { ...parameters, timeout: QUERY_TIMEOUT }).length <= MAX_URL_LENGTH)
     return (await getOrPost<{ data: string[] }>(path, parameters, signal)).data;
   // The endpoint for label values has no POST.
   const { data } = await getOrPost<{ data: Labels[] }>("/api/v1/series", parameters, signal);

@@ -5,7 +5,7 @@ import { legendNames, MAX_SERIES, type QueryResult } from "../api/promql";
 import { formatValue } from "../base/format";
 import { Chart, type Limits } from "./Chart";
 import { ResourceLink } from "./health";
-import { Hint, Table } from "./layout";
+import { Hint, Table, Warning } from "./layout";
 import { forecastLine, type Overlay } from "./overlay";
 import { useResourceNames } from "./ResourceName";
 import { useTimeRange } from "./timeRange";
@@ -30,14 +30,32 @@ export function useNamedSeries(results: Results) {
   return useMemo(() => namedSeries(results, nameOf), [results, nameOf]);
 }
 
+/** The node's warnings about samples that it cannot read. */
+const MISSING_SAMPLES = /(may be|are) missing/;
+
+/** Returns the text for an empty result, which does not claim that there is no data if some could not be read. */
+export const emptyText = (results: Results, text = "No data in this time range.") =>
+  results.some(({ warnings }) => warnings.some((one) => MISSING_SAMPLES.test(one))) ? "Data unavailable" : text;
+
+export function MissingSamples({ reasons = [] }: { reasons?: string[] }) {
+  return [...new Set(reasons)].map((text) => (
+    <Warning key={text}>{text.replace(/^./, (first) => first.toUpperCase())}</Warning>
+  ));
+}
+
 export function QueryWarnings({ results }: { results: Results }) {
   const isTruncated = results.some(({ series }) => series.length >= MAX_SERIES);
   const warnings = results.flatMap((one) => one.warnings).filter((text) => !text.includes("truncated"));
   const all = [
-    ...warnings,
+    ...warnings.filter((text) => !MISSING_SAMPLES.test(text)),
     ...(isTruncated ? [`Only the first ${MAX_SERIES} series are shown. Aggregate them or use topk.`] : []),
   ];
-  return all.length > 0 && <Hint>{all.join(" ")}</Hint>;
+  return (
+    <>
+      <MissingSamples reasons={warnings.filter((text) => MISSING_SAMPLES.test(text))} />
+      {all.length > 0 && <Hint>{all.join(" ")}</Hint>}
+    </>
+  );
 }
 
 interface ChartProps {
@@ -56,7 +74,7 @@ export function ResultChart({ results, canZoom = true, ...chart }: ChartProps) {
   const time = useTimeRange();
   const series = useNamedSeries(results);
   const lines = useMemo(() => [...series, ...forecastLine(overlay)], [series, overlay]);
-  if (!results[0] || lines.length === 0) return <p className="muted empty">No data in this time range.</p>;
+  if (!results[0] || lines.length === 0) return <p className="muted empty">{emptyText(results)}</p>;
   if (series.some(({ histograms }) => histograms) && series.every(({ points }) => points.length === 0)) {
     return <p className="muted empty">This is a native histogram. Show it as a heatmap, or use histogram_quantile.</p>;
   }
@@ -69,7 +87,7 @@ export function LastValues({ results, unit }: { results: Results; unit?: string 
     <Table
       rows={rows.sort((a, b) => (b.value ?? 0) - (a.value ?? 0))}
       id={({ index }) => index}
-      emptyText="No data in this time range."
+      emptyText={emptyText(results)}
       columns={[
         {
           name: "Series",

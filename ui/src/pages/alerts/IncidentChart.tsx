@@ -16,6 +16,7 @@ import { Axis, HealthTimeline, useTimeline } from "../../components/HealthTimeli
 import { ResourceLink } from "../../components/health";
 import { Hint, QueryView } from "../../components/layout";
 import type { Line } from "../../components/lines";
+import { MissingSamples } from "../../components/Result";
 import { periodParams, useTimeRange } from "../../components/timeRange";
 import { CheckTarget } from "../resource/CheckTarget";
 import { fitPeriod } from "../resource/periods";
@@ -122,7 +123,7 @@ async function loadMetrics(incident: Incident, resource: Resource, signal: Abort
     ...periodParams(period),
     step: step > 0 ? `${step}` : null,
   });
-  const { series } = await get<{ series: Record<string, Line["points"]> }>(path, signal);
+  const { series, warnings } = await get<{ series: Record<string, Line["points"]>; warnings?: string[] }>(path, signal);
   // A violation reads "METRIC 97 above 90".
   const violated = Object.keys(series).filter(
     (name) => incident.title.includes(` ${name} `) && hasCondition(thresholdFor(resource.thresholds, name)),
@@ -130,7 +131,7 @@ async function loadMetrics(incident: Incident, resource: Resource, signal: Abort
   const names =
     violated.length > 0 ? violated.slice(0, MAX_CHARTS) : RESPONSE_TIMES.filter((name) => name in series).slice(0, 1);
   const maxGap = Math.max(MIN_GAP_SECONDS, (3 * (parseDuration(resource.interval) ?? 0)) / 1000, 1.5 * step);
-  return { period, charts: names.map((name): [Line] => [{ name, points: series[name] ?? [], maxGap }]) };
+  return { period, warnings, charts: names.map((name): [Line] => [{ name, points: series[name] ?? [], maxGap }]) };
 }
 
 function ResourceHistory({ incident, resource }: { incident: Incident; resource: Resource }) {
@@ -169,6 +170,7 @@ function ResourceHistory({ incident, resource }: { incident: Incident; resource:
         <ResourceLink id={resource.resource_id} name={resource.name} health={resource.health_status} />
         <CheckTarget resource={resource} />
       </div>
+      <MissingSamples reasons={metrics.data?.warnings} />
       <QueryView query={metrics}>{({ charts, period }) => charts.map((lines) => chart(lines, period))}</QueryView>
       <QueryView query={health}>
         {({ timeline, period }) => (

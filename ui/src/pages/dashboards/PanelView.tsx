@@ -6,7 +6,7 @@ import { formatValue } from "../../base/format";
 import { buildUrl, useQueryParams } from "../../base/url";
 import { ResultHeatmap } from "../../components/Heatmap";
 import { Card, QueryView } from "../../components/layout";
-import { LastValues, QueryWarnings, ResultChart, type Results } from "../../components/Result";
+import { emptyText, LastValues, QueryWarnings, ResultChart, type Results } from "../../components/Result";
 import { timeParams, useTimeRange } from "../../components/timeRange";
 import { interpolateQuery, interpolateText, type Scope } from "./interpolate";
 import type { Panel } from "./model";
@@ -35,7 +35,7 @@ function Visualization({ panel: { kind, title, unit }, ...chart }: DataProps & {
   return all[0] ? (
     <p className="stat">{formatValue(all[0].points.at(-1)?.[1], unit)}</p>
   ) : (
-    <p className="muted">No data</p>
+    <p className="muted">{emptyText(results, "No data")}</p>
   );
 }
 

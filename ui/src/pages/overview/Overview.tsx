@@ -6,7 +6,7 @@ import { count, formatDuration, number, percent, timeOfDay } from "../../base/fo
 import { useStore } from "../../base/store";
 import { buildUrl } from "../../base/url";
 import { Age, HealthIcon, HealthLabel, ResourceLink } from "../../components/health";
-import { Card, Hint, useTitle } from "../../components/layout";
+import { Card, Hint, useTitle, Warning } from "../../components/layout";
 import { NotificationWarning } from "../../components/NotificationWarning";
 import { liveState, useOverallStatus } from "../../live/situation";
 import { Causes } from "./Causes";
@@ -83,6 +83,9 @@ export function Overview() {
   return (
     <>
       <Headline situation={situation} />
+      {situation?.history_problems?.map((problem) => (
+        <Warning key={problem}>External metric store: {problem}</Warning>
+      ))}
       {situation && <Details situation={situation} />}
     </>
   );

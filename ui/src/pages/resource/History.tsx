@@ -13,6 +13,7 @@ import { Axis, HealthTimeline, useTimeline } from "../../components/HealthTimeli
 import { describeCounts } from "../../components/health";
 import { Card, QueryView } from "../../components/layout";
 import type { Line } from "../../components/lines";
+import { MissingSamples } from "../../components/Result";
 import { timeParams, useTimeRange } from "../../components/timeRange";
 import { Codes } from "./Codes";
 import { metricTitle } from "./columns";
@@ -28,6 +29,7 @@ const PRIMARY_METRICS =
 const CODE_METRICS = /^[^:]*(status|exit)_code(:|$)/;
 
 interface MetricHistory {
+  warnings?: string[];
   series: Record<string, [number, number][]>;
   period: TimeRange;
   step: number;
@@ -142,6 +144,7 @@ export function History({ resource, tables }: { resource: Resource; tables: Deta
           )}
         </QueryView>
       </Card>
+      <MissingSamples reasons={metrics.data?.warnings} />
       <QueryView query={metrics}>
         {(measured) => {
           const names = Object.keys(measured.series).sort((a, b) => weight(a) - weight(b));

@@ -41,6 +41,7 @@ const STATES = {
   firing: { name: "Firing", health: "CRITICAL" },
   pending: { name: "Pending", health: "WARNING" },
   error: { name: "Error", health: "UNKNOWN" },
+  paused: { name: "Paused", health: "UNKNOWN" },
   inactive: { name: "Not firing", health: "HEALTHY" },
   recording: { name: "Recording", health: "HEALTHY" },
   unknown: { name: "Not evaluated", health: "UNKNOWN" },
@@ -72,6 +73,8 @@ function rowsOf(group: RuleGroup, evaluated: EvaluatedGroup[]): Row[] {
 }
 
 function stateOf({ evaluation }: Row): keyof typeof STATES {
+  // A rule that waits for the external store keeps its alerts.
+  if (evaluation?.lastError.startsWith("paused")) return evaluation.state === "firing" ? "firing" : "paused";
   if (evaluation?.health === "err") return "error";
   if (evaluation?.state === "firing" || evaluation?.state === "pending") return evaluation.state;
   return evaluation?.health === "ok" ? (evaluation.state ?? "recording") : "unknown";
