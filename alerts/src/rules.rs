@@ -68,7 +68,8 @@ pub struct Rule {
     pub labels: Labels,
     /// Annotations, with templates unexpanded.
     pub annotations: Labels,
-    query: Query,
+    /// The parsed query.
+    pub query: Query,
     /// The metrics that the query selects; an empty name for a selector without one.
     reads: BTreeSet<String>,
     templates: [Vec<(String, Template)>; 2],

@@ -61,6 +61,9 @@ pub(crate) async fn list_dependencies(
 }
 
 fn query_error(error: &promql::Error) -> ApiError {
+    if let promql::Error::Unavailable(reason) = error {
+        return ApiError::new(Kind::Unavailable, format!("cannot read the connections: {reason}"));
+    }
     let is_timeout = *error == promql::Error::Timeout;
     let kind = if is_timeout { Kind::Unavailable } else { Kind::Unprocessable };
     ApiError::new(kind, format!("cannot read the connections; lower `minutes`: {error}"))

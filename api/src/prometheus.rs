@@ -5,11 +5,11 @@
 
 mod admin;
 mod failure;
+mod import;
 mod json;
 mod labels;
 mod params;
 mod query;
-mod remote;
 mod rules;
 mod status;
 mod write;
@@ -22,7 +22,7 @@ use axum::{
     routing::{get, post, put},
 };
 use history::{History, QueryContext};
-use model::access::AccessRight::{Manage, Read, Report};
+use model::access::AccessRight::{Manage, Read, Report, Write};
 
 use crate::{
     access::Call,
@@ -37,6 +37,8 @@ pub(crate) use params::time;
 
 const QUERY_SAMPLES: Call = Call::scoped("QuerySamples", Read);
 pub(crate) const WRITE_SAMPLES: Call = Call::scoped("WriteSamples", Report);
+/// A reporter may not, because this changes the past beyond `history.late`.
+const IMPORT_HISTORY: Call = Call::scoped("ImportHistory", Write);
 const COMPACT_HISTORY: Call = Call::unscoped("CompactHistory", Manage);
 const DELETE_SERIES: Call = Call::unscoped("DeleteSeries", Manage);
 
@@ -66,6 +68,7 @@ pub(crate) fn routes(routes: &mut Routes) {
     // Clients append the path to an address that may end in a slash, which Pushgateway tolerates.
     add(WRITE_SAMPLES, "//metrics/job/{*group}", push());
     add(WRITE_SAMPLES, "//metrics/job@base64/{*group}", push());
+    add(IMPORT_HISTORY, "/api/v1/history/import", post(import::batch));
 
     let delete_series = post(admin::delete_series).put(admin::delete_series);
     let clean_tombstones = post(admin::clean_tombstones).put(admin::clean_tombstones);
@@ -93,27 +96,8 @@ async fn query_as_caller<T: Send + 'static>(
     Ok(history(api)?.query_within(&api.caller().scope().team(), timeout, query).await?)
 }
 
-/// Runs a query on the local store, or forwards it to `history.read_url` if that is set. The closure produces the JSON
-/// for `data`.
+/// Runs a query for the caller. The closure produces the JSON for `data`.
 async fn run_query(
-    api: &ApiState,
-    params: Params,
-    execute: impl FnOnce(
-        &Params,
-        &QueryContext<'_>,
-        &mut json::Annotations,
-    ) -> Result<String, PrometheusError>
-    + Send
-    + 'static,
-) -> Result<Response, PrometheusError> {
-    if let Some(store) = &history(api)?.settings().read_url {
-        return remote::forward(api, store, params).await;
-    }
-    run_local_query(api, params, execute).await
-}
-
-/// Runs a query on the local store, even if `history.read_url` is set.
-async fn run_local_query(
     api: &ApiState,
     params: Params,
     execute: impl FnOnce(
@@ -126,9 +110,13 @@ async fn run_local_query(
 ) -> Result<Response, PrometheusError> {
     let _memory_guard = crate::layer::reserve_memory(api, 0)?;
     let running = query_as_caller(api, params.timeout()?, move |context| {
+        let mut context = context.for_api(params.unknown());
+        context.bounds.lookback = params.lookback()?.unwrap_or(context.bounds.lookback);
         let mut annotations =
             json::Annotations { warnings: context.warnings.clone(), infos: Vec::new() };
-        execute(&params, &context, &mut annotations).map(|data| json::success(data, &annotations))
+        let data = execute(&params, &context, &mut annotations)?;
+        annotations.warnings.extend(context.store_warnings());
+        Ok::<_, PrometheusError>(json::success(data, &annotations))
     });
     Ok(([(CONTENT_TYPE, "application/json")], running.await??).into_response())
 }

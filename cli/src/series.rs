@@ -7,11 +7,11 @@ use serde_json::Value;
 use crate::{
     client::Client,
     error::{CliError, Verdict},
-    output::Output,
+    output::{Output, note},
     quantity::size,
-    rows::{items, names, text},
+    rows::{format_scalar, items, names, text},
     table::TableView,
-    text::{grouped, now, percent},
+    text::{grouped, now, percent, printable},
 };
 
 /// `bellwether series`.
@@ -43,7 +43,11 @@ pub async fn run(
     let SeriesCommand::Top { selector, since, limit } = command;
     let mut query = vec![("start", now().minus(*since).to_string()), ("limit", limit.to_string())];
     query.extend(selector.clone().map(|selector| ("match[]", selector)));
-    let data = client.get(&["api", "v1", "status", "tsdb"], &[], &query).await?.body["data"].take();
+    let mut response = client.get(&["api", "v1", "status", "tsdb"], &[], &query).await?.body;
+    for warning in items(&response["warnings"]) {
+        note(&format!("warning: {}", printable(&format_scalar(warning))));
+    }
+    let data = response["data"].take();
     let metrics = names(items(&data["seriesCountByMetricName"]), |row| text(row, "name"));
     output.show(&data, |_| metrics, |output| format_cardinality(&data, *since, output))?;
     Ok(Verdict::Good)

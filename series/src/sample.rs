@@ -87,7 +87,7 @@ impl Samples {
     }
 
     /// Sorts and deduplicates by time. The surviving sample does not depend on arrival order.
-    pub(crate) fn sort_and_dedup(&mut self) {
+    pub fn sort_and_dedup(&mut self) {
         if !self.times.is_sorted_by(|earlier, later| earlier < later) {
             let mut all: Vec<_> = self.floats().collect();
             all.sort_by_key(|(time, value)| (*time, !value.to_bits()));

@@ -5,9 +5,8 @@
 use std::{collections::BTreeMap, ops::Range};
 
 use model::{Millis, WallTime, decode::word, kind::Table, uptime::UptimeTotals};
-use promql::{Query, QueryLimits, QueryValue, Steps};
+use promql::{Query, QueryLimits, QueryValue, Queryable, Steps};
 use serde_json::Value;
-use series::Store;
 
 use super::{MINUTE, Objective, WINDOWS};
 use crate::{DesiredAlert, rules::with_stack};
@@ -75,7 +74,7 @@ impl Ratio {
     /// Fails if a query fails, or its results cannot be right.
     pub fn measure(
         &self,
-        store: &Store,
+        store: &dyn Queryable,
         limits: &QueryLimits,
         period: &Range<WallTime>,
     ) -> Result<UptimeTotals, String> {
@@ -88,7 +87,7 @@ impl Ratio {
             step: slice.0.cast_signed(),
         };
         let values = |template: &str| -> Result<Values, String> {
-            let result = promql::evaluate(store, &parse(template, slice)?, steps, limits);
+            let result = store.evaluate(&parse(template, slice)?, steps, limits);
             let all = match result.map_err(|reason| reason.to_string())?.value {
                 QueryValue::Vector(all) | QueryValue::Matrix(all) => all,
                 QueryValue::Scalar(_) | QueryValue::Text(_) => Vec::new(),

@@ -3,8 +3,8 @@
 use std::collections::{BTreeSet, HashSet};
 
 use model::WallTime;
-use promql::{Query, QueryLimits, QueryValue, Series, Steps};
-use series::{Batch, Datum, STALE, Samples, Store};
+use promql::{Query, QueryLimits, QueryValue, Queryable, Series, Steps};
+use series::{Batch, Datum, STALE, Samples};
 
 use super::Rule;
 use crate::{
@@ -22,8 +22,8 @@ const MAX_TEXT_BYTES: [usize; 2] = [1_024, 8_192];
 /// Context for evaluating rules.
 #[derive(Debug, Clone, Copy)]
 pub struct RuleContext<'a> {
-    /// The time series store.
-    pub store: &'a Store,
+    /// The history.
+    pub store: &'a dyn Queryable,
     /// Resource limits of a query.
     pub bounds: &'a QueryLimits,
     /// Evaluation timestamp.
@@ -50,7 +50,9 @@ pub struct WrittenSeries(HashSet<series::Labels>);
 impl RuleContext<'_> {
     pub(super) fn vector(&self, query: &Query) -> Result<Vec<Series>, String> {
         Ok(
-            match promql::evaluate(self.store, query, Steps::at(self.at.0), self.bounds)
+            match self
+                .store
+                .evaluate(query, Steps::at(self.at.0), self.bounds)
                 .map_err(|reason| reason.to_string())?
                 .value
             {

@@ -171,7 +171,7 @@ impl Suite {
         }
         store.append(&batch);
         let mut failures =
-            self.evaluate_rules(case, groups, context).unwrap_or_else(|reason| vec![reason]);
+            self.evaluate_rules(case, groups, store, context).unwrap_or_else(|reason| vec![reason]);
         failures.extend(case.queries.iter().filter_map(|test| {
             self.check_expr(test, &RuleContext { at: case.start.plus(test.at), ..context }).err()
         }));
@@ -183,6 +183,7 @@ impl Suite {
         &self,
         case: &Case,
         groups: &[Group],
+        store: &Store,
         context: RuleContext<'_>,
     ) -> Result<Vec<String>, String> {
         let mut groups: Vec<_> = groups.iter().collect();
@@ -223,7 +224,7 @@ impl Suite {
                     }
                 };
                 written_series.record(series, at, &mut batch);
-                context.store.append(&batch);
+                store.append(&batch);
             }
             for (at, name, expected) in case
                 .alerts

@@ -61,7 +61,7 @@ pub(crate) async fn get_baseline(
         move |context: QueryContext<'_>| bands::compute(&context, &subject, times, &settings.zone);
     match history(&api)?.query(api.limits().write_timeout(), compute).await? {
         Ok(view) => Ok(Json(view).into_response()),
-        Err(error @ promql::Error::Timeout) => {
+        Err(error) if error.is_temporary() => {
             Err(ApiError::new(Kind::Unavailable, error.to_string()))
         }
         Err(error) => Err(unprocessable(&error.to_string())),

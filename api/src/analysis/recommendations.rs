@@ -44,8 +44,9 @@ pub(crate) async fn list_recommendations(
     let limit = query.take("limit", number(1, MAX_LIMIT)).unwrap_or(DEFAULT_LIMIT);
     query.finish()?;
     let latest = super::analyzer(&api)?.recommendations().await?;
-    let (waste, warnings) =
+    let (waste, mut warnings) =
         if filter.has_kind("waste") { waste::list(&api).await } else { Default::default() };
+    warnings.extend(latest.warning);
     let all = latest.items.into_iter().map(recommendation_view).chain(waste);
     let mut all: Vec<_> = all.filter(|one| filter.matches(one) && is_visible(&api, one)).collect();
     all.sort_by_key(|one| (one.severity != "warning", one.finding == "not_enough_data"));

@@ -269,7 +269,11 @@ impl Resource {
         let mut question = Parameters::of(given.map(|(name, one)| (name, one.unwrap_or_default())));
         let span = Span::read(&mut question);
         question.finish()?;
-        let mut found = serde_json::to_value(span.of(api, &self.0.resource).await?)?;
-        Ok(Some(Json(found["series"].take())))
+        let found = span.of(api, &self.0.resource).await?;
+        for warning in found.warnings {
+            let error = async_graphql::ServerError::new(warning, Some(context.item.pos));
+            context.add_error(context.set_error_path(error));
+        }
+        Ok(Some(Json(serde_json::to_value(found.series)?)))
     }
 }

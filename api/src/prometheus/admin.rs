@@ -49,8 +49,20 @@ pub(super) async fn delete_series(
     let selectors =
         history.query(QUERY_TIMEOUT, move |context| params.selectors(&context)).await??;
     api.write_audit_record(Object { name: "series", before, after: Value::Null }).await?;
-    history.delete_series(selectors, range).await?;
-    Ok(StatusCode::NO_CONTENT)
+    history.delete_series(selectors.clone(), range.clone()).await?;
+    // Without a start, VictoriaMetrics would only look at recent series.
+    let range = (*range.start()).max(1)..=*range.end();
+    let remains = history
+        .query(QUERY_TIMEOUT, move |context| context.is_in_external_store(&selectors, &range));
+    match remains.await? {
+        Ok(false) => Ok(StatusCode::NO_CONTENT),
+        Ok(true) => Err(PrometheusError::conflict(
+            "the series are deleted on the nodes, but the external store still has them, and queries return them; delete them with the store's own tools",
+        )),
+        Err(reason) => Err(PrometheusError::unavailable(format!(
+            "the series are deleted on the nodes, but the external store may still have them: {reason}"
+        ))),
+    }
 }
 
 pub(super) async fn clean_tombstones(

@@ -37,6 +37,10 @@ impl PrometheusError {
         Self { status: StatusCode::UNPROCESSABLE_ENTITY, kind: "execution", error: error.into() }
     }
 
+    pub(super) fn conflict(error: &str) -> Self {
+        Self { status: StatusCode::CONFLICT, ..Self::execution(error) }
+    }
+
     pub(super) fn unavailable(error: String) -> Self {
         Self { status: StatusCode::SERVICE_UNAVAILABLE, kind: "unavailable", error }
     }
@@ -48,6 +52,7 @@ impl From<promql::Error> for PrometheusError {
             promql::Error::Invalid(reason) => Self::parameter("query", reason),
             promql::Error::Execution(reason) => Self::execution(reason),
             promql::Error::TooLarge => Self::execution(error.to_string()),
+            promql::Error::Unavailable(reason) => Self::unavailable(reason),
             promql::Error::Timeout => {
                 Self { kind: "timeout", ..Self::unavailable(error.to_string()) }
             }

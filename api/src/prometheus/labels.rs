@@ -6,7 +6,7 @@ use axum::{extract::Path, response::Response};
 use history::QueryContext;
 use serde_json::{Map, Value, json};
 
-use super::{Params, PrometheusError, json, run_local_query, run_query};
+use super::{Params, PrometheusError, json, run_query};
 use crate::access::RequestContext;
 
 /// Approximate memory needed per series in a response.
@@ -28,7 +28,7 @@ pub(super) async fn names(
 ) -> Result<Response, PrometheusError> {
     run_query(&api, params, |params, context, annotations| {
         listed(
-            context.store.label_names(&params.selectors(context)?, &params.range()?),
+            context.label_names(&params.selectors(context)?, &params.range()?)?,
             params,
             annotations,
         )
@@ -44,7 +44,7 @@ pub(super) async fn values(
     let name = unescaped(&name).unwrap_or(name);
     run_query(&api, params, move |params, context, annotations| {
         listed(
-            context.store.label_values(&name, &params.selectors(context)?, &params.range()?),
+            context.label_values(&name, &params.selectors(context)?, &params.range()?)?,
             params,
             annotations,
         )
@@ -78,8 +78,7 @@ pub(super) async fn series(
             return Err(PrometheusError::bad("no match[] parameter provided"));
         }
         let limit = params.limit()?.filter(|limit| *limit <= max);
-        let mut found =
-            context.store.series(&selectors, &params.range()?, limit.unwrap_or(max) + 1);
+        let mut found = context.series(&selectors, &params.range()?, limit.unwrap_or(max) + 1)?;
         annotations.limit(&mut found, limit);
         if found.len() > max {
             return Err(PrometheusError::execution(format!(
@@ -102,22 +101,17 @@ pub(super) async fn metadata(
     RequestContext(api): RequestContext,
     params: Params,
 ) -> Result<Response, PrometheusError> {
-    // Remote storage cannot limit metadata to a scope.
-    if api.caller().scope().team().is_all() {
-        run_query(&api, params, |params, context, _| Ok(described(params, context))).await
-    } else {
-        run_local_query(&api, params, |params, context, _| Ok(described(params, context))).await
-    }
+    run_query(&api, params, |params, context, _| described(params, context)).await
 }
 
-fn described(params: &Params, context: &QueryContext<'_>) -> String {
-    let all = context.store.metadata(&context.bounds.scope).into_iter();
+fn described(params: &Params, context: &QueryContext<'_>) -> Result<String, PrometheusError> {
+    let all = context.metadata()?.into_iter();
     let wanted = all.filter(|(name, _)| params.text("metric").is_none_or(|metric| metric == name));
     // A negative limit means no limit.
     let displayed = wanted
         .take(params.limit().ok().flatten().unwrap_or(usize::MAX))
         .map(|(name, about)| (name, json!([about])));
-    Value::Object(displayed.collect::<Map<_, _>>()).to_string()
+    Ok(Value::Object(displayed.collect::<Map<_, _>>()).to_string())
 }
 
 #[cfg(test)]

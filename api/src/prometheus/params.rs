@@ -21,7 +21,6 @@ const MAX_TIMESTAMP_MS: i64 = 1_000_000_000_000_000;
 
 #[derive(Debug)]
 pub(super) struct Params {
-    pub(super) path: String,
     pub(super) now: i64,
     pairs: Vec<(String, String)>,
 }
@@ -40,7 +39,7 @@ impl FromRequest<ApiState> for Params {
             None => axum::body::Bytes::new(),
         };
         let query = uri.query().unwrap_or_default().as_bytes();
-        Ok(Self::new(uri.path(), api.shards().now().0, [&form[..], query]))
+        Ok(Self::new(api.shards().now().0, [&form[..], query]))
     }
 }
 
@@ -65,10 +64,10 @@ fn span(text: &str) -> Option<i64> {
 
 impl Params {
     /// Decodes the body and the URL's query, in that order of precedence.
-    pub(super) fn new(path: &str, now: i64, forms: [&[u8]; 2]) -> Self {
+    pub(super) fn new(now: i64, forms: [&[u8]; 2]) -> Self {
         let pairs = forms.into_iter().flat_map(form_urlencoded::parse).take(1_000);
         let pairs = pairs.map(|(name, value)| (name.into_owned(), value.into_owned())).collect();
-        Self { path: path.to_owned(), now, pairs }
+        Self { now, pairs }
     }
 
     pub(super) fn text(&self, name: &str) -> Option<&str> {
@@ -154,11 +153,10 @@ impl Params {
         Ok(context.bounds.scope.restrict_any(parsed))
     }
 
-    pub(super) fn form(&self) -> String {
-        form_urlencoded::Serializer::new(String::new()).extend_pairs(&self.pairs).finish()
-    }
-
-    pub(super) fn may_post(&self) -> bool {
-        !self.path.ends_with("/values") && !self.path.ends_with("/metadata")
+    /// Returns the parameters to pass on to an external store, such as `max_source_resolution`.
+    pub(super) fn unknown(&self) -> Vec<(String, String)> {
+        const KNOWN: [&str; 7] =
+            ["query", "match[]", "time", "start", "end", "step", "lookback_delta"];
+        self.pairs.iter().filter(|(name, _)| !KNOWN.contains(&&**name)).cloned().collect()
     }
 }

@@ -30,10 +30,8 @@ fn evaluate(
     annotations: &mut json::Annotations,
     steps: Steps,
 ) -> Result<String, PrometheusError> {
-    let lookback = params.lookback()?.unwrap_or(context.bounds.lookback);
-    let (query_limits, limit) =
-        (promql::QueryLimits { lookback, ..context.bounds.clone() }, params.limit()?);
-    let mut outcome = promql::evaluate(context.store, &parsed(params)?, steps, &query_limits)?;
+    let limit = params.limit()?;
+    let mut outcome = context.query(params.text("query").unwrap_or_default(), steps)?;
     annotations.warnings.append(&mut outcome.warnings);
     annotations.infos = outcome.infos;
     if let QueryValue::Vector(all) | QueryValue::Matrix(all) = &mut outcome.value {
@@ -62,8 +60,7 @@ pub(super) async fn range(
     headers: HeaderMap,
     params: Params,
 ) -> Result<Response, PrometheusError> {
-    if history(&api)?.settings().read_url.is_none()
-        && !bypasses_cache(&headers, &params)
+    if !bypasses_cache(&headers, &params)
         && let Some(response) = cached_range(&api, &params).await?
     {
         return Ok(response);
@@ -130,7 +127,7 @@ pub(super) async fn exemplars(
     run_query(&api, params, |params, context, _| {
         let selectors = parsed(params)?.selectors().into_iter();
         let selectors: Vec<_> = selectors.map(|one| context.bounds.scope.restrict(one)).collect();
-        let found = context.store.exemplars(&selectors, &params.range()?);
+        let found = context.exemplars(&selectors, &params.range()?)?;
         let displayed = found.into_iter().map(|(series, all)| {
             let all = all.into_iter().map(|(time, one)| {
                 json!({"labels": json::labels(&one.labels), "value": promql::format_value(one.value), "timestamp": time as f64 / 1_000.0})
@@ -173,8 +170,7 @@ fn newest(params: &Params, context: &QueryContext<'_>) -> Result<Newest, Prometh
     }
     for matchers in params.selectors(context)? {
         let range = params.now - context.bounds.lookback + 1..=params.now;
-        let selection = context.store.select(&matchers, range, max).map_err(promql::Error::from)?;
-        selection.read(max / 16, |labels, samples| {
+        context.select(&matchers, range, |labels, samples| {
             let last = samples.floats().next_back().filter(|(_, value)| !is_stale(*value));
             found.extend(last.map(|sample| ((labels.name().to_owned(), labels.clone()), sample)));
             if found.len() > max / 64 { Err(promql::Error::TooLarge) } else { Ok(()) }

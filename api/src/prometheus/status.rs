@@ -9,7 +9,7 @@ use promql::{Query, QueryValue, Steps};
 use serde_json::{Value, json};
 use series::NAME;
 
-use super::{Params, PrometheusError, history, json, run_local_query};
+use super::{Params, PrometheusError, history, json, run_query};
 use crate::access::RequestContext;
 
 /// The Prometheus version whose query language and API are implemented. Grafana uses it to choose its calls.
@@ -38,7 +38,7 @@ pub(super) async fn targets(
     params: Params,
 ) -> Result<Response, PrometheusError> {
     let targets = history(&api)?.targets();
-    run_local_query(&api, params, move |params, context, _| {
+    run_query(&api, params, move |params, context, _| {
         let found = promql::evaluate(context.store, &Query::parse("up")?, Steps::at(params.now), &context.bounds)?;
         let ups = if let QueryValue::Vector(all) = found.value { all } else { Vec::new() };
         let ups: std::collections::HashMap<_, _> = ups.into_iter().map(|up| (up.labels.with(NAME, ""), up.samples.values == [1.0])).collect();
@@ -57,10 +57,10 @@ pub(super) async fn store(
     RequestContext(api): RequestContext,
     params: Params,
 ) -> Result<Response, PrometheusError> {
-    run_local_query(&api, params, |params, context, _| {
+    run_query(&api, params, |params, context, _| {
         let store = context.store;
         let range = params.time("start")?.unwrap_or(params.now - ACTIVE_WINDOW_MS)..=*params.range()?.end();
-        let (top, usage) = (store.cardinality(&params.selectors(context)?, &range, params.limit()?.unwrap_or(10).min(10_000)), store.usage());
+        let (top, usage) = (context.cardinality(&params.selectors(context)?, &range, params.limit()?.unwrap_or(10).min(10_000))?, store.usage());
         let named = |all: &[(String, u64)]| all.iter().map(|(name, value)| json!({"name": name, "value": value})).collect::<Value>();
         // These totals include the series of all teams.
         let storage = context.bounds.scope.is_all().then(|| json!({"series": usage.series, "samples": usage.samples, "parts": usage.blocks,

@@ -99,20 +99,18 @@ impl Span {
     ) -> Result<SeriesView, ApiError> {
         let (id, selector) = (resource.id(), api.caller().scope().selector());
         let (query, steps) = self.build_query(id, api.shards().now().0)?;
+        let timeout = api.limits().write_timeout();
         let ask = move |context: QueryContext<'_>| {
-            promql::evaluate(context.store, &promql::Query::parse(&query)?, steps, &context.bounds)
+            // The other half is for the local samples, if the store does not respond.
+            let context = context.for_display().with_store_timeout(timeout / 2);
+            context.query(&query, steps).map(|outcome| (outcome, context.store_warnings()))
         };
-        let outcome =
-            history(api)?.query(api.limits().write_timeout(), ask).await?.map_err(|error| {
-                ApiError::new(
-                    if error == promql::Error::Timeout {
-                        Kind::Unavailable
-                    } else {
-                        Kind::Unprocessable
-                    },
-                    error.to_string(),
-                )
-            })?;
+        let (outcome, warnings) = history(api)?.query(timeout, ask).await?.map_err(|error| {
+            ApiError::new(
+                if error.is_temporary() { Kind::Unavailable } else { Kind::Unprocessable },
+                error.to_string(),
+            )
+        })?;
         // A resource whose labels have changed has several series for one metric.
         let mut metrics: BTreeMap<String, BTreeMap<i64, f64>> = BTreeMap::new();
         let mut all = if let QueryValue::Matrix(all) = outcome.value { all } else { Vec::new() };
@@ -133,7 +131,7 @@ impl Span {
         let series = metrics.into_iter().map(|(name, points)| {
             (name, points.into_iter().map(|(time, value)| (seconds(time), value)).collect())
         });
-        Ok(SeriesView { resource_id: id.to_string(), series: series.collect() })
+        Ok(SeriesView { resource_id: id.to_string(), series: series.collect(), warnings })
     }
 }
 

@@ -65,21 +65,35 @@ impl Expr {
         }
     }
 
+    /// Returns the operands from left to right, without durations.
+    pub(crate) fn operands(&self) -> Vec<&Self> {
+        match self {
+            Self::Number(_) | Self::Text(_) | Self::Selector(_) | Self::Range(..) => Vec::new(),
+            Self::Subquery(subquery) => vec![&subquery.expr],
+            Self::Negation(inner) => vec![inner],
+            Self::Binary(binary) => vec![&binary.lhs, &binary.rhs],
+            Self::Aggregate(one) => one.param.iter().chain([&one.expr]).collect(),
+            Self::Call(call) => call.args.iter().collect(),
+        }
+    }
+
+    /// Returns this expression and all operands below it, from left to right.
+    pub(crate) fn walk(&self) -> impl Iterator<Item = &Self> {
+        let mut pending = vec![self];
+        std::iter::from_fn(move || {
+            let expr = pending.pop()?;
+            pending.extend(expr.operands().into_iter().rev());
+            Some(expr)
+        })
+    }
+
     /// Returns the selectors from left to right.
     pub(crate) fn selectors(&self) -> Vec<&Selector> {
-        let (mut found, mut pending) = (Vec::new(), vec![self]);
-        while let Some(expr) = pending.pop() {
-            match expr {
-                Self::Number(_) | Self::Text(_) => {}
-                Self::Selector(selector) | Self::Range(selector, _) => found.push(selector),
-                Self::Subquery(subquery) => pending.push(&subquery.expr),
-                Self::Negation(inner) => pending.push(inner),
-                Self::Binary(binary) => pending.extend([&binary.rhs, &binary.lhs]),
-                Self::Aggregate(one) => pending.extend([&one.expr].into_iter().chain(&one.param)),
-                Self::Call(call) => pending.extend(call.args.iter().rev()),
-            }
-        }
-        found
+        let selectors = self.walk().filter_map(|expr| match expr {
+            Self::Selector(selector) | Self::Range(selector, _) => Some(selector),
+            _ => None,
+        });
+        selectors.collect()
     }
 }
 

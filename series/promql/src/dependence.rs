@@ -23,9 +23,33 @@ impl Query {
     /// Analyses the query. Needs a stack of [`crate::STACK_SIZE`] in the worst case.
     #[must_use]
     pub fn dependence(&self) -> Dependence {
-        let Facts { reach, uses_range, .. } = facts(&self.0);
+        let Facts { reach, uses_range, .. } = facts(&self.root);
         let reach = reach.is_finite().then(|| (reach * 1_000.0).ceil() as i64);
         Dependence { reach, is_per_step: reach.is_some() && !uses_range }
+    }
+
+    /// True if parts of a range can be evaluated separately, with the same result except for rounding and ties.
+    #[must_use]
+    pub fn is_splittable(&self) -> bool {
+        let uses_range = |expr: &Expr| match expr {
+            Expr::Selector(selector) | Expr::Range(selector, _) => selector.shift.at.is_some(),
+            Expr::Subquery(subquery) => subquery.shift.at.is_some(),
+            Expr::Call(call) => matches!(call.name, "start" | "end" | "range"),
+            _ => false,
+        };
+        self.dependence().reach.is_some() && !self.root.walk().any(uses_range)
+    }
+
+    /// True if the query can have a result because series are missing.
+    #[must_use]
+    pub fn detects_absence(&self) -> bool {
+        self.root.walk().any(|expr| match expr {
+            Expr::Call(call) => {
+                matches!(call.name, "absent" | "absent_over_time" | "vector" | "scalar")
+            }
+            Expr::Binary(binary) => binary.op == Op::Unless || binary.modifiers.fills != [None; 2],
+            _ => false,
+        })
     }
 }
 

@@ -2,6 +2,8 @@
 
 use std::{
     cell::Cell,
+    fmt::Debug,
+    ops::RangeInclusive,
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
@@ -9,7 +11,7 @@ use std::{
     time::Instant,
 };
 
-use series::{Labels, Samples, Scope, Store};
+use series::{Labels, Matcher, Samples, Scope, Store};
 
 use crate::{
     Error, Query, Result, Steps,
@@ -59,6 +61,17 @@ pub enum QueryValue {
     Matrix(Vec<Series>),
 }
 
+impl QueryValue {
+    /// Returns the series. A number or string has none.
+    #[must_use]
+    pub fn into_series(self) -> Vec<Series> {
+        match self {
+            Self::Vector(all) | Self::Matrix(all) => all,
+            Self::Scalar(_) | Self::Text(_) => Vec::new(),
+        }
+    }
+}
+
 /// The value of a query, with its annotations.
 #[derive(Debug, Clone)]
 pub struct QueryResult {
@@ -69,6 +82,29 @@ pub struct QueryResult {
     /// Info annotations: the result may not be what was intended.
     pub infos: Vec<String>,
 }
+
+/// A local store, or a history that is partly in an external one.
+pub trait Queryable: Debug {
+    /// Evaluates an instant or range query.
+    ///
+    /// # Errors
+    ///
+    /// See [`Error`].
+    fn evaluate(&self, query: &Query, steps: Steps, limits: &QueryLimits) -> Result<QueryResult>;
+}
+
+impl Queryable for Store {
+    fn evaluate(&self, query: &Query, steps: Steps, limits: &QueryLimits) -> Result<QueryResult> {
+        evaluate(self, query, steps, limits)
+    }
+}
+
+/// Passes each matching series that has samples in a range to a consumer. The matchers include the scope.
+pub type Select<'a> = &'a dyn Fn(
+    &[Matcher],
+    RangeInclusive<i64>,
+    &mut dyn FnMut(&Labels, &mut Samples) -> Result,
+) -> Result;
 
 /// Evaluates an instant or range query.
 ///
@@ -81,20 +117,23 @@ pub fn evaluate(
     steps: Steps,
     query_limits: &QueryLimits,
 ) -> Result<QueryResult> {
-    if [steps.start, steps.end, steps.step]
-        .iter()
-        .any(|time| !(-MAX_TIMESTAMP..=MAX_TIMESTAMP).contains(time))
-    {
-        return Err(Error::Invalid("a time is out of range".to_owned()));
-    }
-    let engine = Engine {
-        store,
-        bounds: query_limits,
-        query_steps: steps,
-        reserved: Cell::new(0),
-        annotations: Annotations::default(),
-    };
-    let result = engine.evaluate_root(&query.0)?;
+    evaluate_with(store, None, query, steps, query_limits)
+}
+
+/// Like [`evaluate`], but takes the samples from `select`, which adds others to those of the store.
+///
+/// # Errors
+///
+/// See [`Error`].
+pub fn evaluate_with(
+    store: &Store,
+    select: Option<Select<'_>>,
+    query: &Query,
+    steps: Steps,
+    query_limits: &QueryLimits,
+) -> Result<QueryResult> {
+    let engine = Engine { select, ..Engine::new(store, steps, query_limits)? };
+    let result = engine.evaluate_root(&query.root)?;
     let [warnings, infos] = engine.annotations.into_lists();
     Ok(QueryResult { value: result, warnings, infos })
 }
@@ -104,6 +143,7 @@ pub(crate) type Sink<'a> = &'a mut dyn FnMut(Row) -> Result;
 
 pub(crate) struct Engine<'a> {
     pub(crate) store: &'a Store,
+    pub(crate) select: Option<Select<'a>>,
     pub(crate) bounds: &'a QueryLimits,
     /// The steps of the top-level query. A subquery has its own.
     pub(crate) query_steps: Steps,
@@ -111,7 +151,22 @@ pub(crate) struct Engine<'a> {
     pub(crate) annotations: Annotations,
 }
 
-impl Engine<'_> {
+impl<'a> Engine<'a> {
+    pub(crate) fn new(store: &'a Store, steps: Steps, bounds: &'a QueryLimits) -> Result<Self> {
+        let times = [steps.start, steps.end, steps.step];
+        if times.iter().any(|time| !(-MAX_TIMESTAMP..=MAX_TIMESTAMP).contains(time)) {
+            return Err(Error::Invalid("a time is out of range".to_owned()));
+        }
+        Ok(Self {
+            store,
+            select: None,
+            bounds,
+            query_steps: steps,
+            reserved: Cell::new(0),
+            annotations: Annotations::default(),
+        })
+    }
+
     fn evaluate_root(&self, expr: &Expr) -> Result<QueryValue> {
         let (steps, kind) = (self.query_steps, expr.value_type());
         self.reserve_steps(steps)?;

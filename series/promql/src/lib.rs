@@ -16,15 +16,21 @@ mod functions;
 mod histogram;
 mod number;
 mod parse;
+pub mod response;
 mod row;
 mod select;
+mod store_labels;
 
 pub use dependence::Dependence;
-pub use engine::{QueryLimits, QueryResult, QueryValue, Series, evaluate};
+pub use engine::{
+    QueryLimits, QueryResult, QueryValue, Queryable, Select, Series, evaluate, evaluate_with,
+};
 pub use histogram::{Bucket, buckets};
 pub use number::format_value;
-pub use parse::{Query, restrict, selector};
+pub use parse::{Query, format_selector, restrict, selector};
 pub use row::Steps;
+pub use select::Read;
+pub use store_labels::{StoreLabels, stored_name};
 
 /// Stack size for threads that parse or evaluate queries. Both recurse as deeply as the query nests.
 pub const STACK_SIZE: usize = 64 << 20;
@@ -47,6 +53,17 @@ pub enum Error {
     /// The query timed out or was cancelled.
     #[error("query timed out in expression evaluation")]
     Timeout,
+    /// An external store is unreachable, behind or incomplete. A retry may succeed.
+    #[error("{0}")]
+    Unavailable(String),
+}
+
+impl Error {
+    /// True if a retry may succeed.
+    #[must_use]
+    pub fn is_temporary(&self) -> bool {
+        matches!(self, Self::Timeout | Self::Unavailable(_))
+    }
 }
 
 impl From<series::SelectionTooLarge> for Error {

@@ -17,14 +17,17 @@ use crate::{
     ast::{Aggregate, Aggregator, Call, Expr, Grouping, ValueType},
 };
 use rewrite::Rewriter;
-pub use rewrite::restrict;
+pub use rewrite::{format_selector, restrict};
 
 const MAX_QUERY_BYTES: usize = 64 << 10;
 const MAX_DEPTH: usize = 256;
 
 /// A valid expression.
 #[derive(Debug, Clone)]
-pub struct Query(pub(crate) Expr);
+pub struct Query {
+    pub(crate) root: Expr,
+    text: String,
+}
 
 impl Query {
     /// Parses a query. Needs a stack of [`crate::STACK_SIZE`] in the worst case.
@@ -33,20 +36,32 @@ impl Query {
     ///
     /// Fails if the query is invalid or exceeds a limit.
     pub fn parse(text: &str) -> Result<Self> {
-        Parser::new(text).query().map(Self)
+        Ok(Self { root: Parser::new(text).query()?, text: text.to_owned() })
+    }
+
+    /// Returns the query as it was written.
+    #[must_use]
+    pub fn text(&self) -> &str {
+        &self.text
+    }
+
+    /// True if the query returns a number.
+    #[must_use]
+    pub fn is_scalar(&self) -> bool {
+        self.root.value_type() == ValueType::Scalar
     }
 
     /// True if the query returns an instant vector or a scalar, as rules and charts require.
     #[must_use]
     pub fn is_instant(&self) -> bool {
-        matches!(self.0.value_type(), ValueType::Vector | ValueType::Scalar)
+        matches!(self.root.value_type(), ValueType::Vector | ValueType::Scalar)
     }
 
     /// Returns the matchers of each selector.
     #[must_use]
     pub fn selectors(&self) -> Vec<Vec<Matcher>> {
         // Cannot fail: the same matchers were compiled during parsing.
-        self.0.selectors().iter().filter_map(|selector| selector.matchers().ok()).collect()
+        self.root.selectors().iter().filter_map(|selector| selector.matchers().ok()).collect()
     }
 }
 
@@ -56,7 +71,7 @@ impl Query {
 ///
 /// Fails if the text is not a selector.
 pub fn selector(text: &str) -> Result<Vec<Matcher>> {
-    match &Query::parse(text)?.0 {
+    match &Query::parse(text)?.root {
         Expr::Selector(selector) => selector.matchers(),
         _ => Err(Error::Invalid("expected a selector such as up{job=\"node\"}".to_owned())),
     }
@@ -187,7 +202,13 @@ impl<'a> Parser<'a> {
                 args.push(node.expr);
                 continue;
             };
+            let mark = self.mark();
             let node = self.expression(0)?;
+            if let Expr::Text(label) = &node.expr
+                && rewrite::is_label_argument(name, args.len())
+            {
+                self.rename_label(mark, label, rewrite::quoted);
+            }
             let found = node.expr.value_type();
             if found != expected && args.len() < max {
                 let hint = if (expected, found) == (ValueType::Matrix, ValueType::Vector) {
@@ -229,6 +250,7 @@ impl<'a> Parser<'a> {
         let mut labels = Vec::new();
         while !self.eat(")") {
             let at = self.at;
+            let mark = self.mark();
             let label = match self.string()? {
                 Some(quoted) => quoted,
                 None => self.metric_name().to_owned(),
@@ -237,6 +259,7 @@ impl<'a> Parser<'a> {
                 self.at = at;
                 return Err(self.unexpected("a label name"));
             }
+            self.rename_label(mark, &label, rewrite::label_token);
             labels.push(label);
             self.list_separator(")")?;
         }

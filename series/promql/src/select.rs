@@ -2,10 +2,10 @@
 
 use std::{ops::RangeInclusive, sync::Arc};
 
-use series::{Labels, ResetHint, Samples, is_stale};
+use series::{Labels, Matcher, ResetHint, Samples, Store, is_stale};
 
 use crate::{
-    Error, Result, Steps,
+    Error, Query, QueryLimits, Result, Steps,
     ast::{At, Expr, Selector, Shift, Subquery},
     engine::{Engine, MAX_TIMESTAMP, Sink},
     number::seconds,
@@ -51,11 +51,62 @@ impl Edge {
 /// Consumes a series: its labels, true if its name is to be dropped, and its samples for all steps.
 pub(crate) type RangeSink<'a> = &'a mut dyn FnMut(Labels, bool, &Samples, Lookback) -> Result;
 
-fn millis(seconds: f64) -> i64 {
+pub(crate) fn millis(seconds: f64) -> i64 {
     ((seconds * 1_000.0).round() as i64).clamp(-MAX_TIMESTAMP, MAX_TIMESTAMP)
 }
 
+/// The samples that one selector of a query reads.
+#[derive(Debug, Clone)]
+pub struct Read {
+    /// The selector, with the query's scope.
+    pub matchers: Vec<Matcher>,
+    /// The times of the samples, for all steps together.
+    pub range: RangeInclusive<i64>,
+}
+
+impl Query {
+    /// Returns the samples that an evaluation would read, without reading them.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a time or duration is invalid.
+    pub fn reads(&self, store: &Store, steps: Steps, limits: &QueryLimits) -> Result<Vec<Read>> {
+        let mut reads = Vec::new();
+        Engine::new(store, steps, limits)?.list_reads(&self.root, steps, &mut reads)?;
+        Ok(reads)
+    }
+}
+
 impl Engine<'_> {
+    fn list_reads(&self, expr: &Expr, steps: Steps, reads: &mut Vec<Read>) -> Result {
+        let read = |selector: &Selector, width: i64| -> Result<Read> {
+            let ends = self.ends(steps, &selector.shift)?;
+            let matchers = self.bounds.scope.restrict(selector.matchers()?);
+            Ok(Read { matchers, range: ends.start - width + 1..=ends.end })
+        };
+        match expr {
+            Expr::Selector(selector) => reads.push(read(selector, self.bounds.lookback)?),
+            Expr::Range(selector, range) => {
+                reads.push(read(selector, self.positive_duration(range)?)?);
+            }
+            Expr::Subquery(subquery) => {
+                let ends = self.ends(steps, &subquery.shift)?;
+                let start = ends.start - self.positive_duration(&subquery.range)?;
+                self.list_reads(&subquery.expr, Steps { start, end: ends.end, step: 1 }, reads)?;
+            }
+            Expr::Call(call) if call.name == "info" => {
+                reads.push(read(&call.info_selector(), self.bounds.lookback)?);
+                self.list_reads(&call.args[0], steps, reads)?;
+            }
+            _ => {
+                for operand in expr.operands() {
+                    self.list_reads(operand, steps, reads)?;
+                }
+            }
+        }
+        Ok(())
+    }
+
     /// Evaluates a duration to milliseconds.
     fn duration(&self, expr: &Expr) -> Result<i64> {
         let seconds = self.scalar(expr, Steps::at(0))?[0];
@@ -96,11 +147,15 @@ impl Engine<'_> {
         each: &mut dyn FnMut(Labels, &mut Samples) -> Result,
     ) -> Result {
         let matchers = self.bounds.scope.restrict(selector.matchers()?);
-        let selection = self.store.select(&matchers, range, self.remaining_bytes())?;
+        let selection = self.store.select(&matchers, range.clone(), self.remaining_bytes())?;
         self.reserve(selection.size())?;
-        selection.read(self.remaining_bytes() / 32, |labels, samples| {
+        let mut each = |labels: &Labels, samples: &mut Samples| {
             self.check_deadline().and_then(|()| each(labels.clone(), samples))
-        })?;
+        };
+        match self.select {
+            Some(select) => select(&matchers, range, &mut each)?,
+            None => selection.read(self.remaining_bytes() / 32, each)?,
+        }
         self.release(selection.size());
         if !selection.is_complete() {
             self.annotations.warn("some samples are missing: a file of this node is damaged and not yet copied from another");

@@ -13,7 +13,7 @@ use tokio_util::sync::CancellationToken;
 use tracing::{Instrument, debug, warn};
 
 use crate::{
-    Evaluations, Settings, Shared, UPGRADED_RULES_VERSION, finished, forward,
+    Evaluations, Settings, Shared, UPGRADED_RULES_VERSION, external_store, finished, forward,
     health::{HealthAlerts, ResourceView},
     heartbeat,
     incidents::{archive, selectors},
@@ -152,11 +152,10 @@ impl LeaderState {
         dispatcher.retry(is_reload);
         dispatcher.set_team_labels(selectors::team_labels(&self.shared.shards, settings));
         self.shared.counts.failing.lock().clear();
-        self.shared
-            .evaluations
-            .lock()
-            .iter_mut()
-            .for_each(|all| all.errors.retain(|origin, _| exists(origin)));
+        self.shared.evaluations.lock().iter_mut().for_each(|all| {
+            all.errors.retain(|origin, _| exists(origin));
+            all.paused.retain(|origin| exists(origin));
+        });
         let (mut tasks, both) = (JoinSet::new(), || (Arc::clone(self), Arc::clone(settings)));
         tasks.spawn(self_alerts::run(both()).in_current_span());
         tasks.spawn(uptime::watch_budgets(both()).in_current_span());
@@ -164,8 +163,15 @@ impl LeaderState {
         tasks.spawn(archive::delete_expired(Arc::clone(self)).in_current_span());
         tasks.spawn(on_call::delete_old(Arc::clone(self)).in_current_span());
         tasks.spawn(rules::publish(both()).in_current_span());
+        let dependencies = Arc::default();
+        let watch = external_store::watch(
+            Arc::clone(&self.shared),
+            Arc::clone(settings),
+            Arc::clone(&dependencies),
+        );
+        tasks.spawn(watch.in_current_span());
         for group in 0..settings.rules.len() {
-            tasks.spawn(rules::run(both(), group).in_current_span());
+            tasks.spawn(rules::run(both(), group, Arc::clone(&dependencies)).in_current_span());
         }
         let forwarded = forward::Source {
             shared: Arc::clone(&self.shared),

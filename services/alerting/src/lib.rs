@@ -6,6 +6,7 @@
 //! - all work runs on dedicated threads, so that an alert storm does not delay checks.
 
 pub mod display;
+mod external_store;
 mod forward;
 mod health;
 mod heartbeat;

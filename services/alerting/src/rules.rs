@@ -1,28 +1,31 @@
 //! Evaluates rule groups. Evaluation times are multiples of the interval, so that a new leader writes the same samples
 //! instead of additional ones.
+//!
+//! Invariant: the rules that query an external store run beside the others of their group, and never delay them.
+
+mod group;
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     ops::Range,
-    sync::{Arc, atomic::Ordering::Relaxed},
+    sync::Arc,
     time::Duration,
 };
 
-use alerts::{
-    Changes, Labels, MAX_ALERTS_PER_SCOPE, Now, Scope,
-    rules::{Evaluation, Rule, RuleContext, WrittenSeries},
-};
+use alerts::{Changes, Labels, Scope, rules::Rule};
 use model::{Millis, ShardTime, WallTime};
 use serde::{Deserialize, Serialize};
-use series::Batch;
 use store::{Collection, Limits, Prefix};
-use tokio::time::{Instant, sleep};
-use tracing::{debug, warn};
+use tokio::{sync::watch, time::sleep};
+use tracing::debug;
 
 use crate::{
-    Pager, Settings, Shared, leader_state::LeaderState, scoped_writes::disown_resource,
+    Pager, Settings, Shared,
+    external_store::{DependencyCache, Outage},
+    leader_state::LeaderState,
     stored_rules,
 };
+use group::{Evaluator, Lane, Tick};
 
 /// The record from which other nodes read the evaluation status.
 static STATUS: Collection<Evaluations> = Collection::json(Prefix::RuleStatus, Limits::NONE);
@@ -41,6 +44,11 @@ pub struct Evaluations {
     pub groups: BTreeMap<usize, (WallTime, f64)>,
     /// Errors of failed rules, by origin.
     pub errors: BTreeMap<String, String>,
+    /// The failed rules that wait for the external store, which has its own alert.
+    #[serde(default)]
+    pub(crate) paused: BTreeSet<String>,
+    #[serde(default)]
+    pub(crate) outage: Option<Outage>,
 }
 
 impl Evaluations {
@@ -96,12 +104,32 @@ fn is_restored_without_samples(shared: &Shared, now: WallTime) -> Option<bool> {
     Some(shared.history.store().ok()?.series(&[], &(0..=restored), 1).is_empty())
 }
 
-pub(crate) async fn run((leader, settings): (Arc<LeaderState>, Arc<Settings>), number: usize) {
-    let group = &settings.rules[number];
-    let (interval, batches) =
-        (group.interval.unwrap_or(settings.evaluation_interval), independent_batches(&group.rules));
-    let mut written_series: Vec<WrittenSeries> =
-        group.rules.iter().map(|_| WrittenSeries::default()).collect();
+pub(crate) async fn run(
+    (leader, settings): (Arc<LeaderState>, Arc<Settings>),
+    number: usize,
+    dependencies: Arc<DependencyCache>,
+) {
+    let evaluator = Evaluator::new(&leader, &settings, number);
+    let (sender, mut ticks) = watch::channel(None);
+    // A slow store makes its rules skip to the latest tick.
+    let external = async {
+        while ticks.changed().await.is_ok() {
+            let latest = ticks.borrow_and_update().clone();
+            if let Some(tick) = latest {
+                evaluator.evaluate(&tick, Lane::External).await;
+            }
+        }
+    };
+    tokio::join!(Box::pin(schedule(&evaluator, &dependencies, sender)), Box::pin(external));
+}
+
+/// Evaluates the local rules at each tick, and passes it on to the others.
+async fn schedule(
+    evaluator: &Evaluator<'_>,
+    dependencies: &DependencyCache,
+    external: watch::Sender<Option<Tick>>,
+) {
+    let Evaluator { leader, settings, number, group, interval, .. } = *evaluator;
     let (mut refilled, mut held_until) = (ShardTime(0), ShardTime(0));
     let (started, mut lacks_samples) = (leader.now().wall, None);
     loop {
@@ -117,7 +145,7 @@ pub(crate) async fn run((leader, settings): (Arc<LeaderState>, Arc<Settings>), n
             debug!(group = group.name, "skipping a rule group, because nothing can be stored");
             continue;
         }
-        let (slot, began, mut errors) = (now.at(now.wall.plus(wait)), Instant::now(), Vec::new());
+        let slot = now.at(now.wall.plus(wait));
         let last = leader
             .shared
             .evaluations
@@ -142,40 +170,15 @@ pub(crate) async fn run((leader, settings): (Arc<LeaderState>, Arc<Settings>), n
         if stored_rules::is_disconnected(&leader.shared.shards, group) {
             held_until = slot.time.plus(GAP_GRACE);
         }
-        for range in &batches {
-            errors.extend(
-                evaluate(
-                    (&leader, &settings),
-                    (number, range.clone()),
-                    (slot, interval, refilled.since(slot.time), slot.time < held_until),
-                    timestamp,
-                    &mut written_series[range.clone()],
-                )
-                .await,
-            );
-        }
-        let rules = errors.len() as u64;
-        let failed = errors.iter().flatten().count() as u64;
-        debug!(group = group.name, rules, failed, elapsed = ?began.elapsed(), "evaluated a rule group");
-        leader.shared.counts.evaluations.fetch_add(rules, Relaxed);
-        leader.shared.counts.failed_evaluations.fetch_add(failed, Relaxed);
-        let mut all = leader.shared.evaluations.lock();
-        let Some(all) = all.as_mut() else { return };
-        all.groups.insert(number, (timestamp, began.elapsed().as_secs_f64()));
-        for (rule, error) in group.rules.iter().zip(errors) {
-            let previous = all.errors.remove(&rule.origin);
-            if let Some(reason) = error {
-                if previous.is_none() {
-                    warn!(
-                        group = group.name,
-                        rule = rule.name,
-                        reason,
-                        "rule evaluation failed; its alerts are left unchanged"
-                    );
-                }
-                all.errors.insert(rule.origin.clone(), format!("{reason:.300}"));
-            }
-        }
+        let tick = Tick {
+            slot,
+            timestamp,
+            keep_firing_for: refilled.since(slot.time),
+            is_held: slot.time < held_until,
+            dependencies: dependencies.get(&leader.shared, settings).await,
+        };
+        evaluator.evaluate(&tick, Lane::Local).await;
+        external.send_replace(Some(tick));
     }
 }
 
@@ -187,92 +190,4 @@ pub(crate) fn add_external_labels(labels: &mut Labels, settings: &Settings, scop
             labels.entry(name.clone()).or_insert_with(|| value.clone());
         }
     }
-}
-
-/// Evaluates a batch of rules, and returns the error of each rule, if any.
-async fn evaluate(
-    (leader, settings): (&LeaderState, &Arc<Settings>),
-    (number, range): (usize, Range<usize>),
-    (slot, interval, keep, is_held): (Now, Millis, Millis, bool),
-    timestamp: WallTime,
-    written_series: &mut [WrittenSeries],
-) -> Vec<Option<String>> {
-    let (history, timeout) =
-        (&leader.shared.history, interval.as_duration().max(Duration::from_secs(10)));
-    let (rules, at) = (
-        &settings.rules[number].rules[range.clone()],
-        timestamp.minus(settings.rules[number].query_offset.unwrap_or_default()),
-    );
-    let theirs = Arc::clone(settings);
-    let query = move |query_context: history::QueryContext<'_>| {
-        let context = RuleContext {
-            store: query_context.store,
-            bounds: &query_context.bounds,
-            at,
-            external_labels: &theirs.external_labels,
-            external_url: &theirs.external_url,
-        };
-        // Incomplete data would resolve an alert, or record a wrong value permanently.
-        let one = |rule: &Rule| {
-            query_context
-                .warnings
-                .first()
-                .map_or_else(|| rule.evaluate(&context), |warning| Err(warning.clone()))
-        };
-        theirs.rules[number].rules[range].iter().map(one).collect::<Vec<_>>()
-    };
-    let results = history
-        .query(timeout, query)
-        .await
-        .unwrap_or_else(|reason| rules.iter().map(|_| Err(reason.0.clone())).collect());
-    let (mut batch, mut errors) = (Batch::default(), Vec::new());
-    let scope = &settings.rules[number].scope;
-    for ((rule, result), written_series) in rules.iter().zip(results).zip(written_series) {
-        let mut limit_error = None;
-        let series = result.map(|evaluation| match evaluation {
-            Evaluation::Recorded(series) => series,
-            Evaluation::Alerts(mut wanted) => {
-                for one in &mut wanted {
-                    add_external_labels(&mut one.labels, settings, scope);
-                    disown_resource(&leader.shared.shards, scope, &mut one.labels);
-                }
-                let count = wanted.len();
-                let mut dispatcher = leader.dispatcher.lock();
-                if is_held {
-                    wanted.splice(
-                        ..0,
-                        stored_rules::still_firing(rule, dispatcher.alerts_of(&rule.origin)),
-                    );
-                }
-                dispatcher.raise(&rule.origin, wanted, rule.keep_firing_for.max(keep), slot);
-                let active =
-                    dispatcher.alerts_of(&rule.origin).filter(|alert| alert.active.is_some());
-                if dispatcher.capacity_of(scope) == 0 && active.count() < count {
-                    limit_error = Some(format!(
-                        "new alerts are dropped: a scope may have at most {MAX_ALERTS_PER_SCOPE}"
-                    ));
-                }
-                WrittenSeries::alerts_series(dispatcher.alerts_of(&rule.origin))
-            }
-        });
-        errors.push(
-            series
-                .map(|series| written_series.record(series, at, &mut batch))
-                .err()
-                .or(limit_error),
-        );
-    }
-    if !batch.is_empty() {
-        let stored = history.record_within(scope, batch, interval.as_duration() / 2).await;
-        let write_error = stored.map_or_else(
-            |reason| Some(reason.to_string()),
-            |admission| admission.rejection_message(),
-        );
-        for (_, error) in
-            rules.iter().zip(&mut errors).filter(|(rule, error)| !rule.is_alert && error.is_none())
-        {
-            error.clone_from(&write_error);
-        }
-    }
-    errors
 }

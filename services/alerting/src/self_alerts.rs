@@ -127,8 +127,9 @@ fn alerting_failures(leader: &LeaderState, settings: &Settings) -> Vec<DesiredAl
             None => alert,
         }
     });
-    let errors =
-        leader.shared.evaluations.lock().as_ref().map(|all| all.errors.clone()).unwrap_or_default();
+    let evaluations = leader.shared.evaluations.lock().clone().unwrap_or_default();
+    let mut errors = evaluations.errors;
+    errors.retain(|origin, _| !evaluations.paused.contains(origin));
     let groups = settings.rules.iter().filter_map(|group| {
         let (rule, reason) =
             group.rules.iter().find_map(|rule| Some((rule, errors.get(&rule.origin)?)))?;

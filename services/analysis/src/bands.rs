@@ -10,7 +10,7 @@ use jiff::tz::TimeZone;
 use model::{ResourceSpec, selector::Selector};
 use promql::{Error, Steps};
 use serde::{Deserialize, Serialize};
-use series::{Labels, NAME};
+use series::{Matcher, NAME};
 use utoipa::ToSchema;
 
 use crate::{
@@ -124,29 +124,24 @@ fn read_metric(
     (spec, metric, scope): (&ResourceSpec, &str, &Selector),
     range: Range<i64>,
 ) -> Result<(Vec<Point>, Vec<Point>), Error> {
-    let ((name, item), store, bytes) = (series_name(metric), context.store, context.bounds.bytes);
-    let labels = Labels::of([(NAME, &*name), ("resource_id", spec.id.as_str()), (ITEM, item)]);
-    let (mut series, mut means) = (resources::versions(store, &labels), Vec::new());
-    series.retain(|series| was_selected(scope, series, &spec.labels));
+    let (name, item) = series_name(metric);
+    let labels = [(NAME, &*name), ("resource_id", spec.id.as_str()), (ITEM, item)];
+    let matchers = labels.map(|(name, value)| Matcher::equal(name, value));
+    let mut means = Vec::new();
     for day in resources::days(range.clone()) {
         let mut points = Vec::new();
-        store.select_exact(&series, day.start..=day.end - 1, bytes)?.read(
-            bytes / 32,
-            |_, samples| {
+        context.select(&matchers, day.start..=day.end - 1, |series, samples| {
+            if was_selected(scope, series, &spec.labels) {
                 points.extend(samples.floats());
-                Ok::<_, Error>(())
-            },
-        )?;
+            }
+            Ok(())
+        })?;
         points.sort_by_key(|(time, _)| *time);
         means.extend(baseline::means(points.into_iter(), STEP));
     }
     let mut normal = means.clone();
-    let abnormal = store.select(
-        &resources::abnormal_health(spec.id.as_str()),
-        range.start..=range.end,
-        bytes,
-    )?;
-    abnormal.read(bytes / 32, |_, health| {
+    let abnormal = resources::abnormal_health(spec.id.as_str());
+    context.select(&abnormal, range.start..=range.end, |_, health| {
         resources::remove_abnormal(&mut normal, health);
         Ok::<_, Error>(())
     })?;
@@ -159,7 +154,7 @@ fn read_query(
     range: &Range<i64>,
 ) -> Result<Vec<Point>, Error> {
     let steps = Steps { start: range.start, end: range.end, step: STEP };
-    match &reader::evaluate(context.store, expr, steps, &context.bounds)?[..] {
+    match &reader::evaluate(context, expr, steps, &context.bounds)?[..] {
         [] => Ok(Vec::new()),
         [one] => Ok(one.samples.floats().filter(|point| point.1.is_finite()).collect()),
         all => Err(Error::Execution(format!(

@@ -52,6 +52,8 @@ pub struct Recommendations {
     pub computed_at: Option<WallTime>,
     /// The recommendations.
     pub items: Vec<recommend::Recommendation>,
+    /// The reason why some may be missing.
+    pub warning: Option<String>,
 }
 
 /// Handle to this node's analysis service. Cheap to clone.

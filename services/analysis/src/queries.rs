@@ -44,6 +44,8 @@ pub(crate) struct Query {
 
 enum Failure {
     Query(Error),
+    /// The external store has failed, so the same steps are evaluated again in the next run.
+    Store(String),
     Interrupted,
 }
 
@@ -79,7 +81,10 @@ impl Definition {
     fn evaluate(&self, run: &Run<'_>, expr: &str, steps: Steps) -> Result<Vec<Series>, Failure> {
         let result = run.reader.query(expr, steps);
         run.reader.pace()?;
-        let mut all = result.map_err(Failure::Query)?;
+        let mut all = result.map_err(|error| match error {
+            Error::Unavailable(reason) => Failure::Store(reason),
+            error => Failure::Query(error),
+        })?;
         if let Self::Exported(exported) = self {
             all.retain(|series| !exported.is_covered(&series.labels, &run.inventory));
         }
@@ -142,6 +147,9 @@ impl Query {
         }
         while let Some(start) = self.next.filter(|next| *next < run.complete_until) {
             let result = self.definition.evaluate_from(run, start);
+            if matches!(result, Err(Failure::Store(_))) {
+                return self.checked(result).map(drop);
+            }
             // A step that cannot be evaluated is skipped, or it would block all later ones.
             let (all, end) = self.checked(result)?.unwrap_or((Vec::new(), start + STEP));
             self.observe(run, all, end);
@@ -162,6 +170,7 @@ impl Query {
         match result {
             Ok(value) => return Ok(Some(value)),
             Err(Failure::Query(error)) => self.error = Some(error.to_string()),
+            Err(Failure::Store(reason)) => self.error = Some(reason),
             Err(Failure::Interrupted) => return Err(Interrupted),
         }
         Ok(None)
@@ -249,7 +258,10 @@ impl Query {
             self.models.values().map(|model| (model.labels.clone(), Vec::new())).collect();
         let read = self.read_window(run, &mut points);
         // After a failure too, which would otherwise repeat in every run.
-        for model in self.models.values_mut().filter(|_| !matches!(read, Err(Failure::Interrupted)))
+        for model in self
+            .models
+            .values_mut()
+            .filter(|_| !matches!(read, Err(Failure::Interrupted | Failure::Store(_))))
         {
             let points = if read.is_ok() { &points[&model.labels][..] } else { &[] };
             model.fit(points, &run.settings.zone, run.now);

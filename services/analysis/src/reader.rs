@@ -3,7 +3,7 @@
 //! Invariant: beyond a short burst, the CPU time of the analysis threads stays within `analysis.cpu_percent`.
 
 use std::{
-    cell::Cell,
+    cell::{Cell, OnceCell},
     ops::RangeInclusive,
     sync::{
         Arc,
@@ -12,8 +12,9 @@ use std::{
     time::{Duration, Instant},
 };
 
+use history::QueryContext;
 use parking_lot::{Condvar, Mutex};
-use promql::{QueryLimits, QueryValue, Series, Steps};
+use promql::{Error, QueryLimits, Queryable, Series, Steps};
 use raft::Role;
 use rustix::time::{ClockId, clock_gettime};
 use series::{Labels, Matcher, Samples, Selection, SelectionTooLarge, Store};
@@ -31,6 +32,8 @@ const MAX_READ_BYTES: usize = 24 << 20;
 /// Maximum number of samples of one series in a read.
 const MAX_SAMPLES: usize = 1_500_000;
 const QUERY_TIMEOUT: Duration = Duration::from_secs(60);
+/// Bounds only a run that hangs: one that is paced may take hours.
+const RUN_TIMEOUT: Duration = Duration::from_secs(86_400);
 const LOOKBACK: i64 = 300_000;
 
 /// The node is stopping, or no longer leads `meta`.
@@ -103,16 +106,34 @@ thread_local! {
 
 /// Access to the history for one run of an analysis thread.
 pub(crate) struct Reader<'a> {
+    /// The local store, which has all current series of resources.
     pub(crate) store: &'a Store,
+    context: QueryContext<'a>,
+    /// The reason why a read has returned only the local samples.
+    pub(crate) store_error: OnceCell<String>,
     budget: &'a Budget,
     share: f64,
     role: watch::Receiver<Role>,
 }
 
 impl<'a> Reader<'a> {
-    pub(crate) fn new(shared: &'a Shared, store: &'a Store) -> Self {
-        let (share, role) = (shared.settings().cpu_share, shared.shards.meta_role());
-        Self { store, budget: &shared.budget, share, role }
+    pub(crate) fn new(shared: &'a Shared) -> Option<Self> {
+        let limits = QueryLimits {
+            bytes: MAX_READ_BYTES,
+            deadline: Instant::now() + RUN_TIMEOUT,
+            cancelled: Arc::clone(&shared.budget.is_stopping),
+            lookback: LOOKBACK,
+            scope: series::Scope::ALL,
+        };
+        let context = shared.history.context(limits).ok()?;
+        Some(Self {
+            store: context.store,
+            context,
+            store_error: OnceCell::new(),
+            budget: &shared.budget,
+            share: shared.settings().cpu_share,
+            role: shared.shards.meta_role(),
+        })
     }
 
     /// Charges the thread's CPU time since the last call, and sleeps if the budget is used up.
@@ -134,13 +155,61 @@ impl<'a> Reader<'a> {
         range: RangeInclusive<i64>,
         mut each: impl FnMut(&Labels, &Samples),
     ) -> Result<(), Interrupted> {
+        if self.read_external(matchers, &range, &mut each)? {
+            return Ok(());
+        }
         // A selection holds its blocks open and a copy of the head, so it must be short-lived and small.
         let all = self.store.series(&[matchers.to_vec()], &range, usize::MAX);
-        all.chunks(1).try_for_each(|one| self.read_exact(one, range.clone(), &mut each))
+        all.chunks(1).try_for_each(|one| self.read_local(one, range.clone(), &mut each))
     }
 
     /// Calls `each` for each of these series that has samples in the range.
     pub(crate) fn read_exact(
+        &self,
+        series: &[Labels],
+        range: RangeInclusive<i64>,
+        mut each: impl FnMut(&Labels, &Samples),
+    ) -> Result<(), Interrupted> {
+        if series
+            .iter()
+            .all(|one| self.context.is_local(&[Matcher::equal(series::NAME, one.name())], &range))
+        {
+            return self.read_local(series, range, each);
+        }
+        series.iter().try_for_each(|wanted| {
+            let matchers: Vec<_> =
+                wanted.iter().map(|(name, value)| Matcher::equal(name, value)).collect();
+            self.read(&matchers, range.clone(), |labels, samples| {
+                if labels == wanted {
+                    each(labels, samples);
+                }
+            })
+        })
+    }
+
+    /// Reads from both stores. Returns false if the caller is to read the local one instead.
+    fn read_external(
+        &self,
+        matchers: &[Matcher],
+        range: &RangeInclusive<i64>,
+        mut each: impl FnMut(&Labels, &Samples),
+    ) -> Result<bool, Interrupted> {
+        if self.context.is_local(matchers, range) {
+            return Ok(false);
+        }
+        let mut has_series = false;
+        let read = self.context.select(matchers, range.clone(), |labels, samples| {
+            has_series = true;
+            each(labels, samples);
+            self.pace().map_err(|Interrupted| Error::Timeout)
+        });
+        self.pace()?;
+        let Err(error) = read else { return Ok(true) };
+        self.store_error.get_or_init(|| format!("samples are missing: {error}"));
+        Ok(has_series)
+    }
+
+    fn read_local(
         &self,
         series: &[Labels],
         range: RangeInclusive<i64>,
@@ -160,30 +229,22 @@ impl<'a> Reader<'a> {
 
     /// Evaluates a query. Call [`Self::pace`] afterwards.
     pub(crate) fn query(&self, expr: &str, steps: Steps) -> Result<Vec<Series>, promql::Error> {
-        let limits = QueryLimits {
-            bytes: MAX_READ_BYTES,
-            deadline: Instant::now() + QUERY_TIMEOUT,
-            cancelled: Arc::clone(&self.budget.is_stopping),
-            lookback: LOOKBACK,
-            scope: series::Scope::ALL,
-        };
-        evaluate(self.store, expr, steps, &limits)
+        let limits =
+            QueryLimits { deadline: Instant::now() + QUERY_TIMEOUT, ..self.context.bounds.clone() };
+        evaluate(&self.context, expr, steps, &limits)
     }
 }
 
 /// Evaluates a query whose result is a set of series.
 pub(crate) fn evaluate(
-    store: &Store,
+    context: &QueryContext<'_>,
     expr: &str,
     steps: Steps,
     limits: &QueryLimits,
 ) -> Result<Vec<Series>, promql::Error> {
     // Range evaluation rejects range vectors and strings, and turns a scalar into a series.
     let steps = Steps { step: steps.step.max(1), ..steps };
-    match promql::evaluate(store, &promql::Query::parse(expr)?, steps, limits)?.value {
-        QueryValue::Matrix(series) | QueryValue::Vector(series) => Ok(series),
-        QueryValue::Scalar(_) | QueryValue::Text(_) => Ok(Vec::new()),
-    }
+    Ok(context.evaluate(&promql::Query::parse(expr)?, steps, limits)?.value.into_series())
 }
 
 #[cfg(test)]

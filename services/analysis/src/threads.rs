@@ -68,15 +68,23 @@ fn scan(shared: &Shared) {
     while !shared.budget.is_stopping() {
         let (settings, before, now) = (shared.settings(), reader::cpu_time(), shared.shards.now());
         let reader = if settings.is_enabled { shared.reader() } else { Err(Interrupted) };
-        let scanned =
-            reader.and_then(|reader| recommend::scan(&reader, &shared.resources(), now.0));
-        let Ok(items) = scanned else {
+        let scanned = reader.and_then(|reader| {
+            let items = recommend::scan(&reader, &shared.resources(), now.0)?;
+            Ok((items, reader.store_error.into_inner()))
+        });
+        let Ok((items, warning)) = scanned else {
             shared.budget.sleep(RETRY_DELAY.min(settings.interval));
             continue;
         };
+        // Those from a part of the samples could be wrong, and their absence would look healthy.
+        if warning.is_some() && shared.recommendations.lock().computed_at.is_some() {
+            Arc::make_mut(&mut shared.recommendations.lock()).warning = warning;
+            shared.budget.sleep(settings.interval);
+            continue;
+        }
         debug!(recommendations = items.len(), "scanned for recommendations");
         let computed_at: Option<WallTime> = Some(now);
-        *shared.recommendations.lock() = Arc::new(Recommendations { computed_at, items });
+        *shared.recommendations.lock() = Arc::new(Recommendations { computed_at, items, warning });
         let pause = reader::cpu_time().saturating_sub(before) * SCAN_PAUSE_FACTOR;
         // A shorter interval than the default shortens the pause in proportion.
         let pause = pause.mul_f64((settings.interval.as_secs_f64() / 60.0).min(1.0));
@@ -94,8 +102,7 @@ impl Shared {
         let is_complete = self.on_runtime(async move {
             history.query(HISTORY_TIMEOUT, |context| context.warnings.is_empty()).await
         });
-        let store = self.history.store().ok().filter(|_| is_complete == Some(Ok(true)));
-        store.map(|store| Reader::new(self, store)).ok_or(Interrupted)
+        Reader::new(self).filter(|_| is_complete == Some(Ok(true))).ok_or(Interrupted)
     }
 
     /// Returns all resources of the local replicas.

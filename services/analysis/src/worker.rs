@@ -241,7 +241,7 @@ impl Worker {
             series: self.models().count().max(pending),
             pending,
             skipped: run.allowance.skipped,
-            warnings: failed.chain(unstored).collect(),
+            warnings: failed.chain(unstored).chain(run.reader.store_error.get().cloned()).collect(),
         }
     }
 }

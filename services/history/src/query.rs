@@ -12,7 +12,7 @@ use promql::QueryLimits;
 use series::{Scope, Store};
 use tokio::time::{timeout, timeout_at};
 
-use crate::{History, Shared, Unavailable};
+use crate::{History, Shared, Unavailable, read::Remote};
 
 /// Maximum duration of a query, including time in the queue.
 pub const QUERY_TIMEOUT: Duration = Duration::from_secs(120);
@@ -22,15 +22,16 @@ const BARRIER_TIMEOUT: Duration = Duration::from_millis(500);
 const INGEST_TIMEOUT: Duration = Duration::from_secs(3);
 pub(crate) const LOOKBACK: i64 = 300_000;
 
-/// Context passed to a query.
+/// Context passed to a query. Its methods read the whole history, wherever that is stored.
 #[derive(Debug)]
 pub struct QueryContext<'a> {
-    /// The time series store.
+    /// This node's own store, which may have only a part of the history.
     pub store: &'a Store,
     /// Resource limits and scope of the query. Code that reads `store` directly must apply the scope itself.
     pub bounds: QueryLimits,
     /// Reasons why acknowledged samples may be missing.
     pub warnings: Vec<String>,
+    pub(crate) remote: Option<Remote<'a>>,
 }
 
 /// Cancels a query when its caller is dropped.
@@ -73,9 +74,56 @@ impl History {
             .execute(scope, deadline, |_, context| query(QueryContext { warnings, ..context }))
             .await
     }
+
+    /// Like [`Self::query`], for rules that need the external store. They have their own queue, so that they neither
+    /// delay other queries nor wait for dashboards.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the local store is not open, or the query timed out in the queue.
+    pub async fn query_for_rules<T: Send + 'static>(
+        &self,
+        scope: &Scope,
+        max_wait: Duration,
+        query: impl FnOnce(QueryContext<'_>) -> T + Send + 'static,
+    ) -> Result<T, Unavailable> {
+        let deadline = Instant::now() + max_wait.min(QUERY_TIMEOUT);
+        let warnings = self.0.freshness_warnings().await;
+        let cancel = CancelOnDrop(Arc::default());
+        let bounds = self.0.bounds(scope, deadline, &cancel);
+        let permit = timeout_at(deadline.into(), self.0.reads.rules.acquire(scope)).await;
+        let permit = permit
+            .map_err(|_| Unavailable("the external store is too slow for all rules".to_owned()))?;
+        let history = self.clone();
+        let run = move || {
+            let _permit = permit;
+            Ok(query(QueryContext { warnings, ..history.context(bounds)? }))
+        };
+        self.0.threads.blocking(run).await?
+    }
+
+    /// Returns a context for background work on its own thread, which limits its own CPU and memory use.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the local store is not open.
+    pub fn context(&self, bounds: QueryLimits) -> Result<QueryContext<'_>, Unavailable> {
+        let store = self.0.store()?;
+        Ok(QueryContext { store, bounds, warnings: Vec::new(), remote: Remote::new(self, store) })
+    }
 }
 
 impl Shared {
+    fn bounds(&self, scope: &Scope, deadline: Instant, cancel: &CancelOnDrop) -> QueryLimits {
+        QueryLimits {
+            bytes: (self.memory / 2 - self.cache.capacity()) / self.threads.parallelism,
+            deadline,
+            cancelled: Arc::clone(&cancel.0),
+            lookback: LOOKBACK,
+            scope: scope.clone(),
+        }
+    }
+
     /// Runs a query on the samples that the store has, without waiting for newer ones.
     pub(crate) async fn execute<T: Send + 'static>(
         self: &Arc<Self>,
@@ -84,20 +132,18 @@ impl Shared {
         query: impl FnOnce(&Self, QueryContext<'_>) -> T + Send + 'static,
     ) -> Result<T, Unavailable> {
         let cancel = CancelOnDrop(Arc::default());
-        let bytes = (self.memory / 2 - self.cache.capacity()) / self.threads.parallelism;
-        let bounds = QueryLimits {
-            bytes,
-            deadline,
-            cancelled: Arc::clone(&cancel.0),
-            lookback: LOOKBACK,
-            scope: scope.clone(),
-        };
+        let bounds = self.bounds(scope, deadline, &cancel);
         let permit = timeout_at(deadline.into(), self.threads.queries.acquire(scope)).await;
         let permit =
             permit.map_err(|_| Unavailable("query timed out in query queue".to_owned()))?;
+        let history = History(Arc::clone(self));
         self.blocking(move |shared| {
-            let _permit = permit;
-            Ok(query(shared, QueryContext { store: shared.store()?, bounds, warnings: Vec::new() }))
+            let context = history.context(bounds)?;
+            let mut permit = Some(permit);
+            if let Some(remote) = &context.remote {
+                remote.local_slot.replace(permit.take());
+            }
+            Ok(query(shared, context))
         })
         .await?
     }

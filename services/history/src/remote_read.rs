@@ -1,63 +1,124 @@
-//! Forwards requests of the Prometheus API to `history.read_url`.
+//! Sends requests to the query API of `history.external` or `history.read_url`, from a node that reaches it.
+//!
+//! Invariant: the store is told to fail a request that it cannot answer in full.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use client::http::{describe_chain, read_body};
-use futures_util::{Stream, StreamExt, TryStreamExt, stream};
+use promql::{
+    Error, Series,
+    response::{self, Envelope},
+};
 use reqwest::{Method, Response, StatusCode, header::CONTENT_TYPE};
 use serde::{Deserialize, Serialize};
+use url::form_urlencoded::Serializer;
 
 use crate::{
-    Endpoint, History, QUERY_TIMEOUT, Shared, endpoint,
+    Endpoint, History, Shared, Unavailable, endpoint,
     failover::{Failure, MAX_RESPONSE_BYTES, Outbound, Overlap, shared_address},
 };
 
 const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
+/// The first is for Thanos, the others for VictoriaMetrics, whose cache would move the steps and miss late samples.
+const DEFAULT_PARAMETERS: [(&str, &str); 3] =
+    [("partial_response", "false"), ("deny_partial_response", "1"), ("nocache", "1")];
 
-/// A response of the remote store.
+/// A response of the store, as a peer passes it on.
 #[derive(Debug, Serialize, Deserialize)]
-pub struct RemoteResponse {
+pub(crate) struct RemoteResponse {
     status: u16,
-    /// The body, if a peer has read it.
-    buffered: Vec<u8>,
-    /// The unread body, if this node has sent the request.
-    #[serde(skip)]
-    streaming: Option<Response>,
+    body: Vec<u8>,
+}
+
+/// A successful response.
+pub(crate) struct Reply {
+    pub(crate) envelope: Envelope,
+    pub(crate) body: Vec<u8>,
 }
 
 impl RemoteResponse {
-    /// Returns the HTTP status.
-    #[must_use]
-    pub fn status(&self) -> StatusCode {
-        StatusCode::from_u16(self.status).unwrap_or(StatusCode::BAD_GATEWAY)
-    }
-
-    /// Returns the body in chunks.
-    pub fn bytes_stream(self) -> impl Stream<Item = reqwest::Result<Vec<u8>>> {
-        match self.streaming {
-            Some(response) => response.bytes_stream().map_ok(Vec::from).left_stream(),
-            None => stream::iter([Ok(self.buffered)]).right_stream(),
+    fn into_reply(self) -> Result<Reply, Error> {
+        let status = StatusCode::from_u16(self.status).unwrap_or(StatusCode::BAD_GATEWAY);
+        let envelope = serde_json::from_slice::<Envelope>(&self.body);
+        // The body of another response is not quoted, because a proxy's error page may repeat our credentials.
+        let reason = envelope.as_ref().ok().and_then(|envelope| envelope.error.as_ref());
+        match (status, reason.map(|reason| format!("{reason:.500}"))) {
+            (StatusCode::BAD_REQUEST, Some(reason)) => Err(Error::Invalid(reason)),
+            (StatusCode::UNPROCESSABLE_ENTITY, Some(reason)) => Err(Error::Execution(reason)),
+            (_, Some(reason)) => Err(unavailable(format!("HTTP {status}: {reason}"))),
+            (StatusCode::OK, None) => {
+                Ok(Reply { envelope: envelope.map_err(undecodable)?, body: self.body })
+            }
+            (_, None) => Err(unavailable(format!("HTTP {status}"))),
         }
     }
 }
 
+impl Reply {
+    pub(crate) fn check_complete(&self) -> Result<(), Error> {
+        let reason = self.envelope.partial_reason();
+        reason.map_or(Ok(()), |reason| {
+            Err(unavailable(format!("its result is partial: {reason:.500}")))
+        })
+    }
+}
+
+pub(crate) fn unavailable(reason: impl std::fmt::Display) -> Error {
+    Error::Unavailable(format!("cannot read the external store: {reason}"))
+}
+
+pub(crate) fn undecodable(error: impl std::fmt::Display) -> Error {
+    unavailable(format!(
+        "its response is not one of the Prometheus API ({:.200}); check the URL",
+        error.to_string()
+    ))
+}
+
+/// Formats Unix milliseconds for the API.
+pub(crate) fn seconds(millis: i64) -> String {
+    format!("{:.3}", millis as f64 / 1_000.0)
+}
+
 impl History {
-    /// Sends a request to `store`, the `read_url` of the settings. `path` is appended to its URL, and `form` holds the
-    /// parameters.
-    ///
-    /// # Errors
-    ///
-    /// Fails if no node received a response.
-    pub async fn read_remote(
+    /// Runs a small instant query as it is written, and returns the series with their labels in the store.
+    pub(crate) async fn query_store(
         &self,
         store: &Endpoint,
-        path: &str,
-        form: String,
-        may_post: bool,
-    ) -> Result<RemoteResponse, String> {
-        let query = Query { path: path.to_owned(), form, may_post, timeout: QUERY_TIMEOUT };
-        let request = ReadRequest { store: store.clone(), query, is_for_peer: false };
-        Box::pin(self.0.read_route.send(&self.0, &request)).await
+        expr: &str,
+        time: i64,
+        timeout: Duration,
+    ) -> Result<Vec<Series>, Unavailable> {
+        let query = Query::new("query", [("query", expr), ("time", &seconds(time))], timeout);
+        let reply = self.0.read_remote(store.clone(), query, MAX_RESPONSE_BYTES).await;
+        let series = reply.and_then(|reply| {
+            reply.check_complete()?;
+            Ok(response::value(&reply.body).map_err(undecodable)?.into_series())
+        });
+        series.map_err(|error| Unavailable(error.to_string()))
+    }
+}
+
+impl Shared {
+    /// Returns the query API of the external store, if there is one.
+    pub(crate) fn read_endpoint(&self) -> Option<Endpoint> {
+        self.external().map(|one| one.read.clone()).or_else(|| self.settings.read_url.clone())
+    }
+
+    pub(crate) async fn read_remote(
+        self: &Arc<Self>,
+        store: Endpoint,
+        query: Query,
+        max_bytes: usize,
+    ) -> Result<Reply, Error> {
+        let request = ReadRequest { store, query, max_bytes };
+        let is_too_long = |reason: &String| {
+            [max_bytes, MAX_RESPONSE_BYTES].map(endpoint::too_long).contains(reason)
+        };
+        match Box::pin(self.read_route.send(self, &request)).await {
+            Ok(response) => response.into_reply(),
+            Err(reason) if is_too_long(&reason) => Err(Error::TooLarge),
+            Err(reason) => Err(unavailable(reason)),
+        }
     }
 }
 
@@ -65,7 +126,7 @@ impl History {
 pub(crate) struct ReadRequest {
     store: Endpoint,
     query: Query,
-    is_for_peer: bool,
+    max_bytes: usize,
 }
 
 #[derive(Clone, Serialize, Deserialize)]
@@ -74,6 +135,21 @@ pub(crate) struct Query {
     form: String,
     may_post: bool,
     timeout: Duration,
+}
+
+impl Query {
+    /// `route` is the path after `/api/v1/`.
+    pub(crate) fn new<'a>(
+        route: &str,
+        parameters: impl IntoIterator<Item = (&'a str, &'a str)>,
+        timeout: Duration,
+    ) -> Self {
+        let mut form = Serializer::new(String::new());
+        // Servers take the first value of a parameter.
+        form.extend_pairs(parameters).extend_pairs(DEFAULT_PARAMETERS);
+        let may_post = !route.ends_with("/values") && route != "metadata";
+        Self { path: format!("/api/v1/{route}"), form: form.finish(), may_post, timeout }
+    }
 }
 
 impl Outbound for ReadRequest {
@@ -87,7 +163,7 @@ impl Outbound for ReadRequest {
     }
 
     fn resolve(shared: &Shared, query: Query) -> Option<Self> {
-        Some(Self { store: shared.settings.read_url.clone()?, query, is_for_peer: true })
+        Some(Self { store: shared.read_endpoint()?, query, max_bytes: MAX_RESPONSE_BYTES })
     }
 
     fn server(&self) -> Option<String> {
@@ -99,24 +175,15 @@ impl Outbound for ReadRequest {
     }
 
     fn probe(&self) -> Self {
-        let query = Query {
-            path: "/api/v1/query".to_owned(),
-            form: "query=1".to_owned(),
-            may_post: true,
-            timeout: PROBE_TIMEOUT,
-        };
-        Self { query, ..self.clone() }
+        Self { query: Query::new("query", [("query", "1")], PROBE_TIMEOUT), ..self.clone() }
     }
 
     async fn send(&self, _: &Shared) -> Result<RemoteResponse, Failure> {
         let mut response = self.request().await.map_err(Failure::Unreachable)?;
         let status = response.status().as_u16();
-        if !self.is_for_peer {
-            return Ok(RemoteResponse { status, buffered: Vec::new(), streaming: Some(response) });
-        }
-        match read_body(&mut response, MAX_RESPONSE_BYTES).await {
-            Ok(Some(buffered)) => Ok(RemoteResponse { status, buffered, streaming: None }),
-            Ok(None) => Err(Failure::Final(endpoint::too_long(MAX_RESPONSE_BYTES))),
+        match read_body(&mut response, self.max_bytes).await {
+            Ok(Some(body)) => Ok(RemoteResponse { status, body }),
+            Ok(None) => Err(Failure::Final(endpoint::too_long(self.max_bytes))),
             Err(error) => Err(Failure::Unreachable(describe_chain(error))),
         }
     }

@@ -42,7 +42,7 @@ impl Threads {
             .enable_all()
             .thread_name("history")
             .worker_threads(parallelism / 2)
-            .max_blocking_threads(2 * parallelism + 12)
+            .max_blocking_threads(2 * parallelism + 12 + crate::read::MAX_THREADS)
             // Keep idle threads, so that they are available when the OS cannot spawn more.
             .thread_keep_alive(Duration::from_secs(86_400))
             .thread_stack_size(promql::STACK_SIZE)
@@ -86,6 +86,14 @@ impl Threads {
     ) -> AbortOnDropHandle<Option<T>> {
         let task = self.stop.clone().run_until_cancelled_owned(task).in_current_span();
         AbortOnDropHandle::new(self.tasks.spawn_on(task, &self.handle))
+    }
+
+    /// Runs a task, and blocks the calling thread until it ends. Returns `None` if the history stops first.
+    pub(crate) fn block_on<T: Send + 'static>(
+        &self,
+        task: impl Future<Output = T> + Send + 'static,
+    ) -> Option<T> {
+        self.handle.block_on(self.spawn_owned(task)).ok().flatten()
     }
 
     pub(crate) async fn blocking<T: Send + 'static>(

@@ -15,7 +15,7 @@ mod view;
 use api_types::dependencies::DependenciesView;
 use history::QueryContext;
 use model::{ResourceId, selector::Selector};
-use promql::{Query, QueryValue, Series, Steps};
+use promql::{Series, Steps};
 use raft::Shards;
 
 use self::{
@@ -51,6 +51,7 @@ impl Request {
         scope: &Selector,
         context: QueryContext<'_>,
     ) -> Result<DependenciesView, promql::Error> {
+        let context = context.for_display();
         let selector = format!(r#"{{__name__=~"{}"}}"#, SERIES.join("|"));
         let read = |query: &str| read_series(&context, query, shards.now().0);
         let series = read(&format!("last_over_time({selector}[{}m])", self.minutes))?;
@@ -65,7 +66,8 @@ impl Request {
         let owner = |id: &ResourceId| Some(shards.local_resource(id)?.identity.owner.to_string());
         let view = |link: &Link<'_>| dependency_view(link, owner);
         let dependencies = links.iter().take(self.limit).map(view).collect();
-        Ok(DependenciesView { dependencies, total: links.len() as u64, warnings: context.warnings })
+        let warnings = [context.store_warnings(), context.warnings].concat();
+        Ok(DependenciesView { dependencies, total: links.len() as u64, warnings })
     }
 }
 
@@ -79,7 +81,5 @@ fn read_series(
     query: &str,
     now: i64,
 ) -> Result<Vec<Series>, promql::Error> {
-    let query = Query::parse(query)?;
-    let result = promql::evaluate(context.store, &query, Steps::at(now), &context.bounds)?;
-    Ok(if let QueryValue::Vector(all) = result.value { all } else { Vec::new() })
+    Ok(context.query(query, Steps::at(now))?.value.into_series())
 }

@@ -16,6 +16,9 @@ pub struct SeriesView {
     /// Time series by metric, as pairs of Unix seconds and value.
     #[schema(value_type = BTreeMap<String, Vec<Vec<f64>>>)]
     pub series: BTreeMap<String, Vec<(serde_json::Number, f64)>>,
+    /// Reasons why samples from before the local retention are missing.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
 }
 
 /// Metrics of a resource.

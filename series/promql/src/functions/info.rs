@@ -63,14 +63,21 @@ fn enriched<'a>(
     Ok(Labels::of(base.iter().chain(added)))
 }
 
-impl Engine<'_> {
-    pub(super) fn info(&self, call: &Call, steps: Steps, sink: Sink<'_>) -> Result {
-        let mut selector = with_name_matcher(match call.args.get(1) {
+impl Call {
+    /// Returns the selector of the info metrics that a call of `info` reads.
+    pub(crate) fn info_selector(&self) -> Selector {
+        let selector = with_name_matcher(match self.args.get(1) {
             Some(Expr::Selector(selector)) => selector.clone(),
             _ => Selector::default(),
         });
         // The labels must be those of the time at which the samples were taken.
-        selector.shift = call.args[0].first_shift().unwrap_or_default();
+        Selector { shift: self.args[0].first_shift().unwrap_or_default(), ..selector }
+    }
+}
+
+impl Engine<'_> {
+    pub(super) fn info(&self, call: &Call, steps: Steps, sink: Sink<'_>) -> Result {
+        let selector = call.info_selector();
         let (names, data): (Vec<_>, Vec<_>) =
             selector.matchers()?.into_iter().partition(|one| one.name == NAME);
         let wanted: Vec<&str> = data.iter().map(|matcher| &*matcher.name).collect();

@@ -19,12 +19,16 @@ impl Parser<'_> {
         {
             let at = self.at;
             self.advance(token.len());
+            let mark = self.mark();
             let modifiers = self.modifiers()?;
             // Only `^` associates to the right.
             let right = self.expression(op.precedence() + u8::from(op != Op::Pow))?;
+            let sides = [&left, &right].map(|side| side.expr.value_type());
             let returns =
-                result_type(op, &modifiers, [&left, &right].map(|side| side.expr.value_type()))
-                    .map_err(|reason| self.error(at, reason))?;
+                result_type(op, &modifiers, sides).map_err(|reason| self.error(at, reason))?;
+            if sides == [ValueType::Vector; 2] {
+                self.ignore_store_labels(mark, &modifiers);
+            }
             let binary = Binary { op, lhs: left.expr, rhs: right.expr, modifiers, returns };
             left =
                 self.node(Expr::Binary(Box::new(binary)), left.at, left.depth.max(right.depth))?;

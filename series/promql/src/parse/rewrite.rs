@@ -1,4 +1,4 @@
-//! Adds the matchers of a scope to every selector of a query, for another server to evaluate.
+//! Rewrites a query for another server: adds the matchers of a scope to every selector, and hides the store's labels.
 //!
 //! Invariant: the output has only tokens that the parser has accepted. Comments are dropped and strings are quoted
 //! again, because servers disagree on where those end, which could hide a selector.
@@ -6,7 +6,7 @@
 use series::{Matcher, Operator, Scope};
 
 use super::Parser;
-use crate::{Error, Result};
+use crate::{Error, Result, StoreLabels, ast::Modifiers, stored_name};
 
 const MAX_OUTPUT_BYTES: usize = 1 << 20;
 
@@ -15,12 +15,13 @@ const MAX_OUTPUT_BYTES: usize = 1 << 20;
 /// # Errors
 ///
 /// Fails if the query is invalid, calls `info`, or becomes too long.
-pub fn restrict(text: &str, scope: &Scope) -> Result<String> {
-    if scope.is_all() {
+pub fn restrict(text: &str, scope: &Scope, labels: &StoreLabels) -> Result<String> {
+    if scope.is_all() && labels.names().next().is_none() {
         return Ok(text.to_owned());
     }
-    let matchers: Vec<_> = scope.matchers().iter().map(written).collect();
-    let rewriter = Rewriter { matchers: matchers.join(","), output: String::new() };
+    let matchers: Vec<_> = labels.matchers(scope.matchers()).iter().map(without_equality).collect();
+    let rewriter =
+        Rewriter { matchers: matchers.join(","), labels: labels.clone(), output: String::new() };
     let mut parser = Parser { rewriter: Some(rewriter), ..Parser::new(text) };
     parser.query()?;
     match parser.rewriter {
@@ -31,7 +32,14 @@ pub fn restrict(text: &str, scope: &Scope) -> Result<String> {
     }
 }
 
+/// Formats matchers as a selector.
+#[must_use]
+pub fn format_selector(matchers: &[Matcher]) -> String {
+    format!("{{{}}}", Vec::from_iter(matchers.iter().map(written)).join(","))
+}
+
 pub(super) struct Rewriter {
+    labels: StoreLabels,
     matchers: String,
     output: String,
 }
@@ -46,21 +54,78 @@ impl Rewriter {
     }
 
     pub(super) fn push_scope(&mut self, before: &str, after: &str) {
-        if self.output.len() <= MAX_OUTPUT_BYTES {
+        if !self.matchers.is_empty() && self.output.len() <= MAX_OUTPUT_BYTES {
             self.output.extend([before, self.matchers.as_str(), after]);
         }
     }
 }
 
+impl Parser<'_> {
+    /// Returns the position in the output at which the next token will be.
+    pub(super) fn mark(&self) -> usize {
+        self.rewriter.as_ref().map_or(0, |rewriter| rewriter.output.len())
+    }
+
+    /// Replaces the output since `mark`, which is the name of a label, with its name in the store.
+    pub(super) fn rename_label(&mut self, mark: usize, name: &str, format: fn(&str) -> String) {
+        let Some(Rewriter { labels, output, .. }) = &mut self.rewriter else { return };
+        let stored = stored_name(name, &labels.external);
+        if stored != name {
+            output.replace_range(mark.., &format(&stored));
+        }
+    }
+
+    /// Excludes the store's labels from vector matching, because an aggregation may have removed them from one side.
+    /// The operator's modifiers start at `mark`.
+    pub(super) fn ignore_store_labels(&mut self, mark: usize, modifiers: &Modifiers) {
+        let Some(Rewriter { labels, output, .. }) = &mut self.rewriter else { return };
+        let names = Vec::from_iter(labels.names().map(label_token)).join(",");
+        if names.is_empty() || output.len() > MAX_OUTPUT_BYTES {
+            return;
+        }
+        match &modifiers.matching {
+            None => {
+                let keyword = if modifiers.returns_bool { "bool" } else { "" };
+                output.insert_str(mark + keyword.len(), &format!(" ignoring({names}) "));
+            }
+            Some(matching) if matching.is_inclusive => {}
+            Some(matching) => {
+                let list = output[mark..].find('(').expect("`ignoring` has a list");
+                let separator = if matching.labels.is_empty() { "" } else { "," };
+                output.insert_str(mark + list + 1, &(names + separator));
+            }
+        }
+    }
+}
+
+/// True if the string argument at this position is the name of a label.
+pub(super) fn is_label_argument(function: &str, position: usize) -> bool {
+    !matches!((function, position), ("label_replace", 2 | 4) | ("label_join", 2))
+}
+
+/// Quotes a label's name only if it must be, which older servers do not accept.
+pub(super) fn label_token(name: &str) -> String {
+    let is_plain = name.starts_with(|first: char| !first.is_ascii_digit())
+        && name.chars().all(|found| found.is_ascii_alphanumeric() || found == '_');
+    if is_plain { name.to_owned() } else { quoted(name) }
+}
+
 /// Writes `=` as `=~`, because `absent` copies the labels of `=` to its result.
+fn without_equality(matcher: &Matcher) -> String {
+    if matcher.operator != Operator::Equal {
+        return written(matcher);
+    }
+    format!("{}=~{}", label_token(&matcher.name), quoted(&literal_pattern(&matcher.value)))
+}
+
 fn written(matcher: &Matcher) -> String {
-    let (operator, value) = match matcher.operator {
-        Operator::Equal => ("=~", literal_pattern(&matcher.value)),
-        Operator::NotEqual => ("!=", matcher.value.clone()),
-        Operator::Matches => ("=~", matcher.value.clone()),
-        Operator::MatchesNot => ("!~", matcher.value.clone()),
+    let operator = match matcher.operator {
+        Operator::Equal => "=",
+        Operator::NotEqual => "!=",
+        Operator::Matches => "=~",
+        Operator::MatchesNot => "!~",
     };
-    format!("{}{operator}{}", matcher.name, quoted(&value))
+    format!("{}{operator}{}", label_token(&matcher.name), quoted(&matcher.value))
 }
 
 fn literal_pattern(value: &str) -> String {
@@ -68,7 +133,7 @@ fn literal_pattern(value: &str) -> String {
     value.chars().flat_map(|found| escape(found).into_iter().chain([found])).collect()
 }
 
-fn quoted(value: &str) -> String {
+pub(super) fn quoted(value: &str) -> String {
     let mut text = String::from('"');
     for found in value.chars() {
         match found {
@@ -87,6 +152,7 @@ mod tests {
     #[test]
     fn comments_are_dropped_and_strings_are_quoted_again() {
         let scope = "team=a.b".parse().unwrap();
+        let restrict = |text, scope| restrict(text, scope, &StoreLabels::default());
         let rewritten = restrict("up # \r{job=`\\`,x='\"\\n'}", &scope).unwrap();
         assert_eq!(rewritten, r#"up {team=~"a\\.b",job="\\",x="\"\u000a"}"#);
         assert!(

@@ -2,7 +2,7 @@
 
 use series::{Matcher, NAME, Operator};
 
-use super::{Node, Parser};
+use super::{Node, Parser, rewrite::label_token};
 use crate::{
     Result,
     ast::{At, Expr, Op, Selector, Shift, Subquery, ValueType},
@@ -59,10 +59,14 @@ impl Parser<'_> {
         }
         let (mut all, mut is_selective) = (Vec::new(), false);
         while !self.eat("}") {
+            let mark = self.mark();
             let (at, quoted) = (self.at, self.string()?);
             let name = quoted.clone().unwrap_or_else(|| self.metric_name().to_owned());
             if self.at == at {
                 return Err(self.unexpected("a label name or \"}\""));
+            }
+            if OPERATORS.iter().any(|(token, _)| self.sees(token)) {
+                self.rename_label(mark, &name, label_token);
             }
             let (name, operator, value) = match OPERATORS.iter().find(|(token, _)| self.eat(token))
             {

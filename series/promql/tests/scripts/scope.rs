@@ -5,7 +5,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use bellwether_promql::{Query, QueryLimits, Steps, evaluate, restrict};
+use bellwether_promql::{
+    Error, Query, QueryLimits, QueryResult, Steps, StoreLabels, evaluate, restrict, stored_name,
+};
 use series::{Batch, Labels, NAME, Scope, Store};
 
 const MINUTE: i64 = 60_000;
@@ -39,6 +41,8 @@ const FORMS: &[&str] = &[
     "label_replace($, 'team', 'bank', 'job', '.*')",
     "($) + on (job) group_left (team) ($)",
     "($) > bool ignoring (team) ($)",
+    "($) / sum by (job, team) (§)",
+    "sum without (job) ($) >=bool(sum by (team) (§))",
     "§ or $",
     "$ unless §",
     "vector(scalar($))",
@@ -68,6 +72,10 @@ impl Random {
 }
 
 fn fill(store: &Store, scope: &Scope) {
+    fill_as(store, scope, Labels::clone);
+}
+
+fn fill_as(store: &Store, scope: &Scope, stored: impl Fn(&Labels) -> Labels) {
     let mut batch = Batch::default();
     for (team, factor) in [("shop", 1), ("bank", 7), ("", 31)] {
         let names = ["m", "sum", "target_info", if team == "bank" { "only_bank" } else { "n" }];
@@ -75,7 +83,7 @@ fn fill(store: &Store, scope: &Scope) {
             let owner = if name == "target_info" { team } else { "" };
             let labels = Labels::of([(NAME, name), ("job", job), ("team", team), ("owner", owner)]);
             for step in (0..10).filter(|_| scope.includes(|name| labels.get(name))) {
-                batch.push_float(&labels, step * MINUTE, (step * factor) as f64);
+                batch.push_float(&stored(&labels), step * MINUTE, (step * factor) as f64);
             }
         }
     }
@@ -84,6 +92,10 @@ fn fill(store: &Store, scope: &Scope) {
 
 /// Returns the value and the annotations, or the error.
 fn outcome(store: &Store, text: &str, scope: &Scope) -> String {
+    format!("{:?}", run(store, text, scope))
+}
+
+fn run(store: &Store, text: &str, scope: &Scope) -> Result<QueryResult, Error> {
     let limits = QueryLimits {
         bytes: 64 << 20,
         deadline: Instant::now() + Duration::from_secs(60),
@@ -93,7 +105,7 @@ fn outcome(store: &Store, text: &str, scope: &Scope) -> String {
     };
     let query = Query::parse(text).unwrap_or_else(|error| panic!("{text}: {error}"));
     let steps = Steps { start: 5 * MINUTE, end: 7 * MINUTE, step: MINUTE };
-    format!("{:?}", evaluate(store, &query, steps, &limits))
+    evaluate(store, &query, steps, &limits)
 }
 
 #[test]
@@ -113,12 +125,56 @@ fn a_scope_hides_all_other_series_locally_and_in_remote_storage() {
             let case = format!("BELLWETHER_SEED={seed}: {text} within {scope}");
             let expected = outcome(&alone, &text, &Scope::ALL);
             assert_eq!(outcome(&shared, &text, &scope), expected, "{case}");
-            match restrict(&text, &scope) {
+            match restrict(&text, &scope, &StoreLabels::default()) {
                 Ok(sent) => assert_eq!(outcome(&shared, &sent, &Scope::ALL), expected, "{case}"),
                 Err(error) => assert!(text.contains("info("), "{case}: {error}"),
             }
             sensitive += usize::from(outcome(&shared, &text, &Scope::ALL) != expected);
         }
         assert!(sensitive > 50, "only {sensitive} queries would have read outside {scope}");
+    }
+}
+
+#[test]
+fn the_labels_of_an_external_store_change_no_result() {
+    let seed = std::env::var("BELLWETHER_SEED").map_or(1, |text| text.parse().unwrap());
+    let mut random = Random(seed);
+    // The external label collides with that of the series and of the scope.
+    let of_cluster = |cluster| StoreLabels {
+        external: Labels::of([("team", cluster)]),
+        added: Labels::of([("tenant_id", "default")]),
+    };
+    let directory = tempfile::tempdir().unwrap();
+    let [local, remote] =
+        ["local", "remote"].map(|name| Store::open(&directory.path().join(name)).unwrap());
+    fill(&local, &Scope::ALL);
+    for StoreLabels { external, added } in ["shop", "other"].map(of_cluster) {
+        fill_as(&remote, &Scope::ALL, |own| {
+            let start = Labels::of(external.iter().chain(added.iter()));
+            own.iter()
+                .fold(start, |all, (name, value)| all.with(&stored_name(name, &external), value))
+        });
+    }
+    let restored = |store, text: &str, scope: &Scope, labels: &StoreLabels| {
+        let all = run(store, text, scope).ok()?.value.into_series();
+        let lines =
+            all.iter().map(|one| format!("{} {:?}", labels.restore(&one.labels), one.samples));
+        Some(std::collections::BTreeSet::from_iter(lines))
+    };
+    let labels = of_cluster("shop");
+    for round in 0..400 {
+        let scope = random.pick(&["", "team=shop", "!team"]).parse().unwrap();
+        let text = random.expression(round % 4);
+        // Ties depend on the order of the series.
+        if text.contains("info(") || text.contains("topk(") {
+            continue;
+        }
+        let sent = restrict(&text, &scope, &labels).unwrap();
+        let expected = restored(&local, &text, &scope, &StoreLabels::default());
+        assert_eq!(
+            restored(&remote, &sent, &Scope::ALL, &labels),
+            expected,
+            "BELLWETHER_SEED={seed}: {sent}"
+        );
     }
 }

@@ -24,28 +24,48 @@ const STATUS_TIMEOUT: Duration = Duration::from_secs(5);
 /// Returns an objective's totals during a period.
 type Measure<'a> = &'a dyn Fn(&Range<WallTime>) -> Result<UptimeTotals, String>;
 
+enum Failure {
+    Query(String),
+    /// The external store has failed, or was given no time.
+    Store(String),
+}
+
+impl Failure {
+    fn into_reason(self) -> String {
+        let (Self::Query(reason) | Self::Store(reason)) = self;
+        reason
+    }
+}
+
 impl Shared {
     /// Runs `work` in one query slot, with the objective's queries limited to its scope.
     async fn query_ratio<T: Send + 'static>(
         &self,
         objective: &Objective,
         deadline: Instant,
+        store_timeout: Duration,
         work: impl FnOnce(&Objective, Measure<'_>) -> Result<T, String> + Send + 'static,
-    ) -> Result<T, String> {
+    ) -> Result<T, Failure> {
         let objective = objective.clone();
-        let query = move |context: history::QueryContext<'_>| -> Result<T, String> {
+        let query = move |context: history::QueryContext<'_>| {
+            let context = context.with_store_timeout(store_timeout);
             // Incomplete data would resolve an alert, or look like a met objective.
             if let Some(warning) = context.warnings.first() {
-                return Err(warning.clone());
+                return Err(Failure::Query(warning.clone()));
             }
-            let ratio = objective.ratio.as_ref().ok_or("the objective has no queries")?;
-            let limits = QueryLimits { scope: objective.scope.clone(), ..context.bounds };
-            let store = context.store;
-            work(&objective, &|period| ratio.measure(store, &limits, period))
+            let ratio = objective.ratio.as_ref().ok_or("the objective has no queries");
+            let limits = QueryLimits { scope: objective.scope.clone(), ..context.bounds.clone() };
+            let result = work(&objective, &|period| ratio?.measure(&context, &limits, period));
+            result.map_err(if context.take_store_failure() {
+                Failure::Store
+            } else {
+                Failure::Query
+            })
         };
         let remaining = deadline.saturating_duration_since(Instant::now());
         let finished = timeout_at(deadline, Box::pin(self.history.query(remaining, query))).await;
-        finished.map_err(|_| "the queries timed out".to_owned())?.map_err(|reason| reason.0)?
+        let finished = finished.map_err(|_| Failure::Query("the queries timed out".to_owned()))?;
+        finished.map_err(|reason| Failure::Query(reason.0))?
     }
 
     /// Measures objectives one after another, so that they occupy only one query slot.
@@ -60,13 +80,16 @@ impl Shared {
         let mut all = Vec::new();
         for objective in objectives {
             let period = period.clone();
-            let measured =
-                self.query_ratio(objective, deadline, move |_, measure| measure(&period)).await;
+            // The other half is for the remaining objectives, which may be local.
+            let store_timeout = deadline.saturating_duration_since(Instant::now()) / 2;
+            let measured = self
+                .query_ratio(objective, deadline, store_timeout, move |_, measure| measure(&period))
+                .await;
             all.push(ObjectiveStatus {
                 objective: objective.clone(),
                 tally: measured.as_ref().map_or(unknown, |tally| *tally),
                 resources: BTreeSet::new(),
-                error: measured.err(),
+                error: measured.err().map(Failure::into_reason),
             });
         }
         all
@@ -104,19 +127,13 @@ pub(super) async fn watch(leader: &LeaderState, settings: &Settings) {
     leader.dispatcher.lock().retain_origins(exists, Millis(0), leader.now());
     loop {
         let mut failures = Vec::new();
-        for objective in &objectives {
-            if let Err(reason) = evaluate(leader, objective).await {
-                debug!(
-                    objective = objective.name,
-                    reason, "an objective's alert is left unchanged"
-                );
-                let summary = format!("the objective {} fails: {reason:.300}", objective.name);
-                let about = [("objective", objective.name.as_str())];
-                let alert =
-                    settings.self_alert("BellwetherRuleFailing", "warning", &about, summary);
-                let alert = settings.for_team(alert, &objective.scope);
-                failures.push(DesiredAlert { pending_for: FAILURE_PENDING_FOR, ..alert });
-            }
+        for (objective, reason) in evaluate_all(leader, &objectives).await {
+            debug!(objective = objective.name, reason, "an objective's alert is left unchanged");
+            let summary = format!("the objective {} fails: {reason:.300}", objective.name);
+            let about = [("objective", objective.name.as_str())];
+            let alert = settings.self_alert("BellwetherRuleFailing", "warning", &about, summary);
+            let alert = settings.for_team(alert, &objective.scope);
+            failures.push(DesiredAlert { pending_for: FAILURE_PENDING_FOR, ..alert });
         }
         leader.dispatcher.lock().raise(FAILURES_ORIGIN, failures, Millis(0), leader.now());
         if objectives.is_empty() {
@@ -126,13 +143,55 @@ pub(super) async fn watch(leader: &LeaderState, settings: &Settings) {
     }
 }
 
-async fn evaluate(leader: &LeaderState, objective: &Objective) -> Result<(), String> {
+/// Evaluates the local objectives, and then those that need the external store. Returns the failed ones, except for
+/// those that the store's own alert covers.
+async fn evaluate_all<'a>(
+    leader: &LeaderState,
+    objectives: &[&'a Objective],
+) -> Vec<(&'a Objective, String)> {
+    let shared = &leader.shared;
+    let mut failed = Vec::new();
+    let mut external = Vec::new();
+    for objective in objectives {
+        match evaluate(leader, objective, None).await {
+            Ok(()) => {}
+            Err(Failure::Query(reason)) => failed.push((*objective, reason)),
+            Err(Failure::Store(_)) => external.push(*objective),
+        }
+    }
+    for objective in external {
+        // A ratio is wrong in either direction while some senders have yet to catch up.
+        let complete_until =
+            shared.check_store().await.ok().filter(|_| shared.store_outage().is_none());
+        if complete_until.is_none() {
+            break;
+        }
+        match evaluate(leader, objective, complete_until).await {
+            Ok(()) => {}
+            Err(Failure::Store(reason)) if objective.scope.is_all() => {
+                shared.history.report_store_failure(&reason);
+            }
+            Err(failure) => failed.push((objective, failure.into_reason())),
+        }
+    }
+    failed
+}
+
+/// Evaluates an objective at the time until which the external store is complete, or else now and without that store.
+async fn evaluate(
+    leader: &LeaderState,
+    objective: &Objective,
+    complete_until: Option<WallTime>,
+) -> Result<(), Failure> {
     let origin = origin_of(objective);
     let is_firing = leader.dispatcher.lock().alerts_of(&origin).any(Alert::is_firing);
-    let (now, deadline) = (leader.shared.history.now(), Instant::now() + EVALUATION_TIMEOUT);
-    let verdict = leader.shared.query_ratio(objective, deadline, move |objective, measure| {
-        objective.burn_verdict(is_firing, |window| measure(&(now.minus(window)..now)))
-    });
+    let now = complete_until.unwrap_or_else(|| leader.shared.history.now());
+    let store_timeout = complete_until.map_or(Duration::ZERO, |_| EVALUATION_TIMEOUT);
+    let deadline = Instant::now() + EVALUATION_TIMEOUT + store_timeout;
+    let verdict =
+        leader.shared.query_ratio(objective, deadline, store_timeout, move |objective, measure| {
+            objective.burn_verdict(is_firing, |window| measure(&(now.minus(window)..now)))
+        });
     let desired = match verdict.await? {
         BurnVerdict::Burning(alert) => vec![*alert],
         BurnVerdict::NotBurning => Vec::new(),

@@ -22,11 +22,11 @@ pub(crate) fn read(
         return Ok(sizes);
     };
     let matchers = [(NAME, &*name), ("resource_id", labels.get("resource_id"))];
-    let matchers = matchers.map(|(name, value)| Matcher::equal(name, value)).to_vec();
-    let mut all = reader.store.series(&[matchers], &(start..=end), usize::MAX);
-    all.retain(|one| item_of(one.get("mountpoint")).eq(labels.get(ITEM).chars()));
-    reader.read_exact(&all, start..=end, |_, samples| {
-        sizes.extend(samples.floats().filter(|(_, size)| size.is_finite()));
+    let matchers = matchers.map(|(name, value)| Matcher::equal(name, value));
+    reader.read(&matchers, start..=end, |one, samples| {
+        if item_of(one.get("mountpoint")).eq(labels.get(ITEM).chars()) {
+            sizes.extend(samples.floats().filter(|(_, size)| size.is_finite()));
+        }
     })?;
     sizes.sort_by_key(|(time, _)| *time);
     Ok(sizes)

@@ -26,16 +26,15 @@ pub(super) struct Reader<'a> {
 
 impl<'a> Reader<'a> {
     pub(super) fn new(context: QueryContext<'a>, period: Period) -> Self {
+        // The other half is for the metrics of resources, if an external store does not respond.
+        let remaining =
+            context.bounds.deadline.saturating_duration_since(std::time::Instant::now());
+        let context = context.for_display().with_store_timeout(remaining / 2);
         Self { context, period, error: OnceCell::new() }
     }
 
     pub(super) fn evaluate(&self, query: &str, steps: Steps) -> Vec<Series> {
-        let QueryContext { store, bounds, .. } = &self.context;
-        let query = promql::Query::parse(query);
-        match query
-            .and_then(|query| promql::evaluate(store, &query, steps, bounds))
-            .map(|result| result.value)
-        {
+        match self.context.query(query, steps).map(|result| result.value) {
             Ok(QueryValue::Vector(all) | QueryValue::Matrix(all)) => all,
             Ok(QueryValue::Scalar(_) | QueryValue::Text(_)) => Vec::new(),
             Err(error) => {
@@ -92,7 +91,8 @@ impl<'a> Reader<'a> {
     /// Returns the reasons why series may be missing.
     pub(super) fn into_notes(self) -> impl Iterator<Item = String> {
         let error = self.error.into_inner().map(|error| error.to_string());
-        let reasons = self.context.warnings.into_iter().chain(error);
+        let reasons =
+            self.context.store_warnings().into_iter().chain(self.context.warnings).chain(error);
         reasons.map(|reason| format!("Some metrics may be missing: {reason}."))
     }
 }

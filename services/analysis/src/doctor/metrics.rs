@@ -6,7 +6,7 @@ use alerts::human_duration;
 use analysis::{DAY, HOUR, Point, doctor};
 use history::{ITEM, PREFIX, QueryContext};
 use model::{Millis, Resource};
-use series::{Labels, Matcher, NAME, Samples, SelectionTooLarge};
+use series::{Labels, Matcher, NAME, Samples};
 
 use super::{
     Doctor,
@@ -40,11 +40,15 @@ pub(super) const FROZEN: Check = Check {
 };
 
 /// The reason why reading stopped.
-struct Stopped(&'static str);
+struct Stopped(String);
 
-impl From<SelectionTooLarge> for Stopped {
-    fn from(_: SelectionTooLarge) -> Self {
-        Self("the memory limit of a query was reached")
+impl From<promql::Error> for Stopped {
+    fn from(error: promql::Error) -> Self {
+        Self(match error {
+            promql::Error::TooLarge => "the memory limit of a query was reached".to_owned(),
+            promql::Error::Timeout => TIMED_OUT.to_owned(),
+            error => error.to_string(),
+        })
     }
 }
 
@@ -80,7 +84,7 @@ pub(super) fn noisy(
         let detail = format!("became WARNING or CRITICAL {count} times in 24 hours{state}");
         outcome.add(Some(one.id()), one.id().as_str(), detail);
     }
-    outcome.gap = outcome.gap.or(read.err().map(|stopped| stopped.0.to_owned()));
+    outcome.gap = outcome.gap.or(read.err().map(|stopped| stopped.0));
     let text = "Read the reasons. If they are not real outages, add these keys to the resource, or relax its thresholds.";
     let yaml = "failures: 3\nsuccesses: 3\nflapping: { changes: 6, window: 30m }\n";
     outcome.with_fix(text, "bellwether event list", Some(yaml))
@@ -103,7 +107,7 @@ pub(super) fn frozen(
     };
     let read = resources.iter().try_for_each(examine);
     let read = read.and_then(|()| abandoned_jobs(context, now, &mut outcome));
-    outcome.gap = read.err().map(|stopped| stopped.0.to_owned());
+    outcome.gap = read.err().map(|stopped| stopped.0);
     let is_empty = outcome.examined == 0;
     outcome.gap =
         outcome.gap.or_else(|| is_empty.then(|| "no resource has an hour of metrics".to_owned()));
@@ -145,13 +149,24 @@ fn frozen_metrics(
     now: i64,
 ) -> Result<Option<Vec<String>>, Stopped> {
     let (mut constant, mut has_history) = (Vec::new(), false);
-    read(context, &[Matcher::equal("resource_id", id)], (now, RECENT), |labels, samples| {
-        let metric = labels.name().strip_prefix(PREFIX).filter(|name| *name != "health");
-        if let Some((first, last)) = metric.and(samples.times.first().zip(samples.times.last())) {
-            has_history |= last - first >= doctor::FROZEN_AFTER;
-            constant.extend(doctor::constant_tail(&points(samples)).map(|_| labels.clone()));
-        }
-    })?;
+    // A selector without a metric name would also be sent to an external store, once for each resource.
+    let recent = context.store.select(
+        &[Matcher::equal("resource_id", id)],
+        now - RECENT..=now,
+        context.bounds.bytes / 2,
+    );
+    recent.map_err(promql::Error::from)?.read(
+        context.bounds.bytes / 4 / size_of::<Point>(),
+        |labels, samples| {
+            let metric = labels.name().strip_prefix(PREFIX).filter(|name| *name != "health");
+            if let Some((first, last)) = metric.and(samples.times.first().zip(samples.times.last()))
+            {
+                has_history |= last - first >= doctor::FROZEN_AFTER;
+                constant.extend(doctor::constant_tail(&points(samples)).map(|_| labels.clone()));
+            }
+            in_time(context)
+        },
+    )?;
     let mut found = Vec::new();
     for wanted in constant {
         let matchers =
@@ -174,6 +189,10 @@ fn points(samples: &Samples) -> Vec<Point> {
     samples.floats().collect()
 }
 
+fn in_time(context: &QueryContext<'_>) -> Result<(), promql::Error> {
+    (Instant::now() < context.bounds.deadline).then_some(()).ok_or(promql::Error::Timeout)
+}
+
 /// Reads the `span` before `now`, within the limits of the query.
 fn read(
     context: &QueryContext<'_>,
@@ -181,12 +200,9 @@ fn read(
     (now, span): (i64, i64),
     mut each: impl FnMut(&Labels, &Samples),
 ) -> Result<(), Stopped> {
-    let in_time =
-        || (Instant::now() < context.bounds.deadline).then_some(()).ok_or(Stopped(TIMED_OUT));
-    in_time()?;
-    let selection = context.store.select(matchers, now - span..=now, context.bounds.bytes / 2)?;
-    selection.read(context.bounds.bytes / 4 / size_of::<Point>(), |labels, samples| {
+    in_time(context)?;
+    Ok(context.select(matchers, now - span..=now, |labels, samples| {
         each(labels, samples);
-        in_time()
-    })
+        in_time(context)
+    })?)
 }

@@ -76,7 +76,7 @@ impl InFlight {
 
 impl History {
     /// Runs a range query through the cache, with the guarantees of [`Self::query`]. Returns `None` if the cache is
-    /// disabled, or the store is loading or damaged.
+    /// disabled, the store is loading or damaged, or the query needs an external store, whose changes are unknown.
     ///
     /// # Errors
     ///
@@ -88,6 +88,9 @@ impl History {
         let (shared, deadline) = (&self.0, Instant::now() + request.timeout.min(QUERY_TIMEOUT));
         let version = || shared.store().ok()?.version();
         if !shared.settings.cache.enabled || request.timeout.is_zero() || version().is_none() {
+            return Ok(None);
+        }
+        if self.has_external_store() && !is_local(shared, request, deadline).await? {
             return Ok(None);
         }
         let mut warnings = shared.freshness_warnings().await;
@@ -105,6 +108,21 @@ impl History {
             status,
         }))
     }
+}
+
+async fn is_local(
+    shared: &Arc<Shared>,
+    request: RangeQuery<'_>,
+    deadline: Instant,
+) -> Result<bool, Unavailable> {
+    let RangeQuery { scope, steps, lookback, .. } = request;
+    let text = request.query.to_owned();
+    let decide = move |_: &Shared, context: QueryContext<'_>| {
+        let mut context = context.for_api(Vec::new());
+        context.bounds.lookback = lookback.unwrap_or(LOOKBACK);
+        promql::Query::parse(&text).is_ok_and(|query| context.is_local_query(&query, steps))
+    };
+    shared.execute(scope, deadline, decide).await
 }
 
 /// Returns a rendered entry, and the number of reused steps.

@@ -92,6 +92,7 @@ fn warm(shared: &Shared, context: &QueryContext<'_>, key: &Key, length: i64) {
     let end = now - (now - key.phase).rem_euclid(key.step);
     let steps = Steps { start: end - length, end, step: key.step };
     if is_useful
+        && promql::Query::parse(&key.query).is_ok_and(|query| context.is_local_query(&query, steps))
         && let Some(version) = context.store.version()
         && let Ok((entry, _)) = cache.compute(context, key, steps, (version, now))
     {
