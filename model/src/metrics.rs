@@ -84,15 +84,17 @@ impl Metrics {
 
     /// Iterates over all metrics with their names, in the order of the contract.
     pub fn iter(&self) -> impl Iterator<Item = (&str, f64)> {
-        const NAMED: [&str; 6] = [
-            "cpu_usage_percent",
-            "memory_usage_percent",
-            "disk_usage_percent",
-            "network_io_bytes_per_sec",
-            "pod_count",
-            "ready_replicas",
+        #[expect(clippy::cast_precision_loss, reason = "counts of pods are far below 2^53")]
+        let count = |n: Option<u64>| n.map(|n| n as f64);
+        let named = [
+            ("cpu_usage_percent", self.cpu_usage_percent),
+            ("memory_usage_percent", self.memory_usage_percent),
+            ("disk_usage_percent", self.disk_usage_percent),
+            ("network_io_bytes_per_sec", self.network_io_bytes_per_sec),
+            ("pod_count", count(self.pod_count)),
+            ("ready_replicas", count(self.ready_replicas)),
         ];
-        let named = NAMED.into_iter().filter_map(|name| Some((name, self.get(name)?)));
+        let named = named.into_iter().filter_map(|(name, value)| Some((name, value?)));
         named.chain(self.extra.iter().map(|(name, value)| (name, *value)))
     }
 }

@@ -1,13 +1,14 @@
 //! A small sorted map in a single allocation. Each of many thousand rows has two, mostly with a few entries, and a
-//! `BTreeMap` allocates a node for eleven entries even for one.
+//! `BTreeMap` allocates a node for eleven entries even for one. Names of up to 23 bytes are stored inline.
 
 use std::{collections::BTreeMap, fmt, marker::PhantomData};
 
 use serde::{
     Deserialize, Deserializer, Serialize, Serializer,
-    de::{MapAccess, Visitor},
+    de::{DeserializeSeed, MapAccess, Visitor},
     ser::SerializeMap,
 };
+use smol_str::SmolStr;
 
 /// Maximum capacity to preallocate from an untrusted length.
 const MAX_PREALLOCATED: usize = 64;
@@ -16,7 +17,7 @@ const MAX_PREALLOCATED: usize = 64;
 ///
 /// Invariant: the names are strictly ascending.
 #[derive(Clone, PartialEq, Eq)]
-pub struct Pairs<V>(Box<[(Box<str>, V)]>);
+pub struct Pairs<V>(Box<[(SmolStr, V)]>);
 
 impl<V> Pairs<V> {
     /// Returns the value for a name.
@@ -62,7 +63,7 @@ impl<V> Pairs<V> {
         self.change(|pairs| pairs.retain(|(name, value)| keep(name, value)));
     }
 
-    fn change(&mut self, change: impl FnOnce(&mut Vec<(Box<str>, V)>)) {
+    fn change(&mut self, change: impl FnOnce(&mut Vec<(SmolStr, V)>)) {
         let mut pairs = std::mem::take(&mut self.0).into_vec();
         change(&mut pairs);
         self.0 = pairs.into();
@@ -86,7 +87,7 @@ impl<K: Into<Box<str>>, V> FromIterator<(K, V)> for Pairs<V> {
     fn from_iter<I: IntoIterator<Item = (K, V)>>(pairs: I) -> Self {
         let sorted: BTreeMap<Box<str>, V> =
             pairs.into_iter().map(|(name, value)| (name.into(), value)).collect();
-        Self(sorted.into_iter().collect())
+        Self(sorted.into_iter().map(|(name, value)| (SmolStr::new(name), value)).collect())
     }
 }
 
@@ -106,6 +107,28 @@ impl<'de, V: Deserialize<'de>> Deserialize<'de> for Pairs<V> {
     }
 }
 
+struct NameVisitor;
+
+impl<'de> DeserializeSeed<'de> for NameVisitor {
+    type Value = SmolStr;
+
+    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<SmolStr, D::Error> {
+        deserializer.deserialize_str(self)
+    }
+}
+
+impl Visitor<'_> for NameVisitor {
+    type Value = SmolStr;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a string")
+    }
+
+    fn visit_str<E>(self, name: &str) -> Result<SmolStr, E> {
+        Ok(SmolStr::new(name))
+    }
+}
+
 struct PairsVisitor<V>(PhantomData<V>);
 
 impl<'de, V: Deserialize<'de>> Visitor<'de> for PairsVisitor<V> {
@@ -117,13 +140,13 @@ impl<'de, V: Deserialize<'de>> Visitor<'de> for PairsVisitor<V> {
 
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Pairs<V>, A::Error> {
         let mut pairs = Vec::with_capacity(map.size_hint().unwrap_or(0).min(MAX_PREALLOCATED));
-        while let Some(pair) = map.next_entry::<Box<str>, V>()? {
-            pairs.push(pair);
+        while let Some(name) = map.next_key_seed(NameVisitor)? {
+            pairs.push((name, map.next_value::<V>()?));
         }
         if pairs.is_sorted_by(|a, b| a.0 < b.0) {
             return Ok(Pairs(pairs.into()));
         }
-        Ok(pairs.into_iter().collect())
+        Ok(pairs.into_iter().map(|(name, value)| (name.to_string(), value)).collect())
     }
 }
 
