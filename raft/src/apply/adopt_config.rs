@@ -14,6 +14,9 @@ use crate::{
     store::keys::Kind,
 };
 
+/// With 16 shards, this many new resources in each take one CPU about the 10 s in which first checks are due.
+const MIN_BULK_RESOURCES: usize = 1_000;
+
 /// Stores one part of a configuration version.
 pub(super) fn stage(
     context: &mut Context<'_>,
@@ -57,6 +60,8 @@ pub(super) fn adopt(
     wanted.extend(specs.map(|spec| (spec.id.clone(), spec)));
     context.state.head.config_version = version;
     remove_absent(context, &wanted);
+    let added = wanted.keys().filter(|id| context.resource(id).is_none()).count();
+    context.is_bulk = added >= MIN_BULK_RESOURCES;
     for (_, spec) in wanted {
         // Ids that keep another owner are skipped; the node reports them.
         if context.resource(&spec.id).is_none_or(|present| yields(present, &spec, context.rules()))
@@ -64,6 +69,7 @@ pub(super) fn adopt(
             register::declare(context, spec, owner.clone());
         }
     }
+    context.is_bulk = false;
     delete_staged(context, version);
     Reply::Version(version)
 }

@@ -35,6 +35,8 @@ pub(crate) struct Context<'a> {
     pub(super) measured: Option<WallTime>,
     /// The resources that this entry has removed.
     pub(super) removed: Vec<Arc<Resource>>,
+    /// True while a configuration adds too many resources to check them all within seconds.
+    pub(super) is_bulk: bool,
 }
 
 impl<'a> Context<'a> {
@@ -57,6 +59,7 @@ impl<'a> Context<'a> {
             journal: JournalEntry::default(),
             measured: None,
             removed: Vec::new(),
+            is_bulk: false,
         }
     }
 

@@ -181,6 +181,9 @@ fn new_epoch(context: &Context<'_>, number: u32, spec: &ResourceSpec) -> Epoch {
     }
     if spec.check.is_probed() && context.rules() >= COALESCING_RULES {
         epoch = epoch.coalesced(context.keys.group(), context.state.resources.len() as u64);
+        if context.is_bulk && number == 0 {
+            epoch = epoch.in_bulk();
+        }
     }
     epoch
 }

@@ -1,6 +1,6 @@
 //! The journal, through which apply passes data to this node's TSDB.
 //!
-//! It is written atomically with the state, so a crash loses both or neither. It is local to this node: snapshots and
+//! It reaches the disk before the state, so replay recreates what a crash loses. It is local to this node: snapshots and
 //! backups do not contain it, and entries are deleted once the TSDB has made them durable.
 
 use std::sync::Arc;

@@ -97,3 +97,24 @@ fn an_impossible_version_does_not_block_later_versions() {
     assert_eq!(log.state.maintenance["w"].version, 5);
     assert!(matches!(log.apply(window(u64::MAX)), Reply::Rejected(_)));
 }
+
+#[test]
+fn semantics_6_only_a_bulk_declaration_spreads_its_first_checks_over_a_minute() {
+    // The number of resources; then, in seconds, the latest first check and the shortest first slot.
+    for (count, latest, shortest) in [(999, 10, 10), (1_000, 60, 60)] {
+        let mut log = Harness::bootstrapped();
+        log.apply(Command::RaiseRules(model::schedule::COALESCING_RULES));
+        let interval = model::Millis::from_secs(120);
+        let spec = |n| ResourceSpec { interval, ..harness::spec(&format!("r{n}")) };
+        log.apply(Command::StageConfig {
+            version: 1,
+            part: 0,
+            specs: (0..count).map(spec).collect(),
+        });
+        log.apply(Command::AdoptConfig { version: 1, parts: 1 });
+        let epochs = || log.state.resources.values().map(|row| row.state.ledger.epoch());
+        let waits = epochs().map(|epoch| epoch.due(0).since(log.state.head.time).0.div_ceil(1_000));
+        let lengths = epochs().map(|epoch| epoch.due(1).since(epoch.due(0)).0 / 1_000);
+        assert_eq!((waits.max(), lengths.min()), (Some(latest), Some(shortest)));
+    }
+}
