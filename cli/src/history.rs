@@ -37,7 +37,7 @@ pub enum HistoryCommand {
     /// Copy the samples of a Prometheus, Thanos or VictoriaMetrics server
     #[command(after_help = "Examples:\n  \
         bellwether history import http://prometheus:9090              everything that it has\n  \
-        bellwether history import http://prometheus:9090 --until 2d   if Bellwether has scraped for two days\n  \
+        bellwether history import http://prometheus:9090 --until 2d   without the last two days\n  \
         bellwether history import http://prometheus:9090 --match '{team=\"shop\"}' --since 30d\n  \
         bellwether history import http://thanos-query:10902 --drop-label tenant_id\n\n\
         After an interruption or an error, run the same command again to resume.\n\

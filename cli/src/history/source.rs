@@ -1,7 +1,7 @@
 //! Reads raw samples from the source of an import.
 //!
 //! Prometheus has remote read, which returns samples exactly as they are stored. Thanos and VictoriaMetrics have only
-//! range selectors, whose results omit stale markers and the empty buckets of histograms.
+//! range selectors, whose results omit the empty buckets of histograms, and in Thanos also stale markers.
 //!
 //! Invariant: a series has the labels with which the source's own queries show it.
 
@@ -17,7 +17,8 @@ use promql::{
     response::{self, LabelSet},
 };
 use serde::Deserialize;
-use series::{Batch, Datum, Labels, LabelsRef, Matcher, NAME, Operator};
+use serde_json::Value;
+use series::{Batch, Datum, Labels, LabelsRef, Matcher, NAME, Operator, STALE};
 use wire::{DecodeError, MAX_DECODED_BYTES, remote_read};
 
 use super::{
@@ -39,6 +40,8 @@ enum Protocol {
         external_labels: Labels,
     },
     Query,
+    /// Like `Query`. It prints stale markers as NaN, and stores no other NaN.
+    VictoriaMetrics,
 }
 
 impl Source {
@@ -48,7 +51,13 @@ impl Source {
         selectors: Vec<Vec<Matcher>>,
         dropped_labels: Vec<String>,
     ) -> Result<Self, CliError> {
-        connection.get("query", &vec![("query", "1".to_owned())], response::value).await?;
+        let decode = |body: &[u8]| response::value(body).and(serde_json::from_slice::<Value>(body));
+        let first = connection.get("query", &vec![("query", "1".to_owned())], decode).await?;
+        // No other server has this field.
+        if first.pointer("/stats/seriesFetched").is_some() {
+            let protocol = Protocol::VictoriaMetrics;
+            return Ok(Self { connection, protocol, selectors, dropped_labels });
+        }
         let protocol = match with_retries(async || probe_remote_read(&connection).await).await {
             Ok(external_labels) => Protocol::RemoteRead { external_labels },
             Err(Failure::Permanent(_)) => {
@@ -71,8 +80,16 @@ impl Source {
         let is_all = self.selectors.iter().any(Vec::is_empty);
         let query = matching(if is_all { &[] } else { &self.selectors }, range);
         let decode = |body: &[u8]| response::data::<Option<BTreeSet<String>>>(body);
-        let list = async || self.connection.get("label/__name__/values", &query, decode).await;
-        Ok(with_retries(list).await?.into_iter().flatten().collect())
+        with_retries(async || {
+            let names = self.connection.get("label/__name__/values", &query, decode).await?;
+            let names: Vec<_> = names.into_iter().flatten().collect();
+            // A Thanos that has lost its stores lists nothing, and reports the failure only for a query.
+            if names.is_empty() && matches!(self.protocol, Protocol::Query) {
+                self.query(&[Matcher::equal(NAME, "up")], &(*range.end()..=*range.end())).await?;
+            }
+            Ok(names)
+        })
+        .await
     }
 
     /// Returns each selected sample of these metrics once.
@@ -90,7 +107,7 @@ impl Source {
                 Protocol::RemoteRead { external_labels } => {
                     self.remote_read(&matchers, range, external_labels).await
                 }
-                Protocol::Query => self.query(&matchers, range).await,
+                Protocol::Query | Protocol::VictoriaMetrics => self.query(&matchers, range).await,
             };
             let earlier = &self.selectors[..position];
             relabel(&with_retries(fetch).await?, range, &mut all, |labels| {
@@ -119,7 +136,8 @@ impl Source {
         let mut batch = Batch::default();
         for series in self.connection.get("query", &query, response::value).await?.into_series() {
             for (time, value) in series.samples.floats() {
-                batch.push_float(&series.labels, time, value);
+                let is_stale = value.is_nan() && matches!(self.protocol, Protocol::VictoriaMetrics);
+                batch.push_float(&series.labels, time, if is_stale { STALE } else { value });
             }
             for (time, histogram) in &series.samples.histograms {
                 let datum = Datum::Histogram(Box::new((**histogram).clone()));

@@ -72,5 +72,14 @@ async fn round_trip(engine: Engine, selector: &str, failures: &[(&str, &str)]) -
     let (embedded, copy) = start(&json!({})).await?;
     let arguments = ["--match", selector, "--drop-label", "site", "--drop-label", "tenant_id"];
     assert_eq!(imported(&import(&embedded, &store.api.url, &arguments)?)?, count);
-    has_same_samples(&copy, &theirs, selector).await
+    has_same_samples(&copy, &theirs, selector).await?;
+
+    // A stale marker must not turn into a NaN, which would spoil every sum over it.
+    let end = now() - HOUR;
+    let ended = body("ended", &[("a", end - 1_000, 1.0), ("a", end, STALE)]);
+    api(&node).post("/api/v1/history/import", &[], ended).await?.success()?;
+    imported(&import(&embedded, &store.api.url, &["--match", "ended", "--since", "2h"])?)?;
+    assert_eq!(copy.value("sum_over_time(ended[2h])").await?, 1.0);
+    assert_eq!(api(&node).value("sum_over_time(ended[2h])").await?, 1.0);
+    Ok(())
 }
