@@ -46,7 +46,7 @@ pub(super) fn encode(batch: &Batch, cluster: &ClusterIdentity) -> Vec<Line> {
 
 fn line(tail: Tail, json: &Value) -> Line {
     // Compact JSON escapes control characters, so the only newline is the one at the end.
-    let mut bytes = json.to_string().into_bytes();
+    let mut bytes = serde_json::to_vec(json).expect("a JSON value can be written");
     bytes.push(b'\n');
     Line { tail, bytes }
 }
