@@ -12,6 +12,7 @@ pub(crate) mod machine;
 pub(crate) mod members;
 pub(crate) mod peer;
 mod quiescence;
+pub(crate) mod renewal;
 pub(crate) mod report;
 pub(crate) mod slowdown;
 pub(crate) mod workers;
@@ -49,6 +50,7 @@ use machine::{Machine, Raft, Replica};
 use peer::{
     ChunkLocks, LeaderContact, PeerTransport, Peers, RejectionLog, SnapshotMemory, SnapshotReceiver,
 };
+use renewal::Renewals;
 use slowdown::Slowdown;
 use workers::Workers;
 
@@ -105,6 +107,7 @@ pub(crate) struct Group {
     pub(crate) transfer_permits: TransferPermits,
     pub(crate) workers: Workers,
     pub(crate) gate: HeartbeatGate,
+    renewals: Renewals,
     /// The snapshot being received from the leader.
     pub(crate) snapshot_receiver: SnapshotReceiver,
     /// Tracks leader contact and votes, to time elections.
@@ -188,6 +191,7 @@ impl Group {
         let (role, role_seen) = watch::channel(Role::Follower { leader: None });
         let (inbox, pending) = mpsc::channel(QUEUE_CAPACITY);
         let handover = HandOver::default();
+        let renewals = Renewals::default();
         let batcher = Batcher {
             shard,
             node: shared.node,
@@ -201,6 +205,7 @@ impl Group {
             consensus: raft.server_metrics(),
             role,
             gate: heartbeat_gate.clone(),
+            renewals: renewals.clone(),
             slowdown: shared.slowdown.clone(),
             paused: handover.paused(),
         };
@@ -220,6 +225,7 @@ impl Group {
             transfer_permits: shared.transfer_permits.clone(),
             workers: shared.workers.clone(),
             gate: heartbeat_gate,
+            renewals,
             snapshot_receiver: SnapshotReceiver::new(shared.memory.clone()),
             election_timer: ElectionTimer::new(
                 shared.slowdown.clone(),
@@ -347,6 +353,8 @@ fn config(group: u64, purge_policy: PurgePolicy) -> Config {
         max_in_snapshot_log_to_keep: purge_policy.retained,
         enable_leader_restore: Some(bug!("bug-leader-restore")),
         enable_pre_vote: Some(true),
+        // Statistics that nothing reads, which would take 2.4 MiB for 17 groups.
+        log_stage_capacity: Some(1),
         // Resend entries to a replica that lost the end of its log. By default openraft would shut down the leader's
         // group.
         allow_log_reversion: Some(true),

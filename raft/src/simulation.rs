@@ -6,6 +6,7 @@
 mod bugs;
 mod cluster;
 mod history;
+mod idle;
 mod leaders;
 mod links;
 mod mutants;

@@ -10,7 +10,7 @@ use futures_util::FutureExt;
 use model::NodeId;
 use prost::{Message, bytes::Bytes};
 use raft::{Call, Priority};
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 use crate::{
     host::CallHandler,
@@ -21,7 +21,7 @@ use crate::{
     wire::proto::{self, relayed_answer::Outcome},
 };
 
-/// `raft` uses `u64::MAX` for calls to the node itself.
+/// `raft` uses `u64::MAX` for calls to the node itself, and `u64::MAX - 3` for its leases.
 const ROUTES_GROUP: u64 = u64::MAX - 1;
 pub(crate) const RELAY_GROUP: u64 = u64::MAX - 2;
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -38,7 +38,7 @@ impl Links {
                 group: ROUTES_GROUP,
                 body: Vec::new(),
                 deadline: POLL_TIMEOUT,
-                priority: Priority::Batched,
+                priority: Priority::Immediate,
             };
             match link.call(call).await {
                 Ok(body) => self.routes().on_response(node, decode_routes(&body), Instant::now()),
@@ -47,7 +47,7 @@ impl Links {
                 // The link is closing, or its queue is full.
                 Err(Failure::Lost | Failure::NotSent(_)) => {}
             }
-            sleep(POLL_INTERVAL).await;
+            raft::next_poll(POLL_INTERVAL).await;
         }
     }
 

@@ -14,6 +14,7 @@ use super::{
 use crate::group::{
     heartbeat::poll_once,
     peer::{Call, Priority, decode, encode},
+    renewal::{self, RENEWALS},
 };
 
 /// The group number that addresses the node itself.
@@ -77,6 +78,9 @@ impl ClusterManager {
         group: u64,
         body: &[u8],
     ) -> Result<Vec<u8>, String> {
+        if group == RENEWALS {
+            return renewal::serve(&self.groups.all, from, body);
+        }
         if group == NODE {
             return self.handle_node_request(body).await;
         }

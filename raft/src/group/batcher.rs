@@ -14,8 +14,8 @@ use std::{sync::Arc, time::Duration};
 use futures_util::future::{FutureExt, ready};
 use model::{Millis, NodeId, Revision, ShardId, ShardTime, Term};
 use openraft::{
-    Instant as _, ServerState, errors::ClientWriteError, impls::ProgressResponder,
-    metrics::RaftServerMetrics, type_config::async_runtime::watch::WatchReceiver,
+    ServerState, errors::ClientWriteError, impls::ProgressResponder, metrics::RaftServerMetrics,
+    type_config::async_runtime::watch::WatchReceiver,
 };
 use serde::{Deserialize, Serialize};
 use tokio::{
@@ -29,6 +29,7 @@ use super::{
     heartbeat_gate::HeartbeatGate,
     machine::{Raft, Replica},
     read_index,
+    renewal::Renewals,
     slowdown::Slowdown,
 };
 use crate::{
@@ -52,7 +53,7 @@ const MAX_COMMANDS_PER_ENTRY: usize = 1_024;
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Timeout for a new leader to confirm that it has applied all committed entries.
 const BARRIER_TIMEOUT: Duration = Duration::from_secs(2);
-/// Interval at which the leader of a multi-voter group checks that it still has a quorum.
+/// Interval at which a leader tries to open its term.
 const LEADERSHIP_POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Interval at which an idle group proposes a tick.
 const IDLE_TICK_INTERVAL: Duration = Duration::from_secs(10);
@@ -97,6 +98,7 @@ pub(crate) struct Batcher {
     /// The role published to the rest of the node. It becomes `Leader` only once the term is open.
     pub(crate) role: watch::Sender<Role>,
     pub(crate) gate: HeartbeatGate,
+    pub(crate) renewals: Renewals,
     pub(crate) slowdown: Slowdown,
     /// True while writes are paused for a leadership transfer.
     pub(crate) paused: watch::Receiver<bool>,
@@ -139,6 +141,7 @@ impl Batcher {
                     // A term that is slow to open must not starve the inbox.
                     poll.reset_after(self.slowdown.scale(LEADERSHIP_POLL_INTERVAL));
                 }
+                () = self.gate.lease_lost(), if leads => self.follow_leadership().await,
                 Ok(()) = self.paused.changed() => {}
                 Some((callers, result)) = in_flight.next_completed(), if !in_flight.is_empty() => {
                     deliver(self.shard, callers, result);
@@ -199,10 +202,8 @@ impl Batcher {
         if consensus.membership_config.membership().voter_ids().count() < 2 {
             return true;
         }
-        let data = self.raft.data_metrics();
-        let received = data.borrow_watched().last_quorum_acked;
-        received.is_some_and(|at| at.elapsed() < self.slowdown.scale(LEASE))
-            && !self.gate.is_closed()
+        let age = self.renewals.quorum_age(&self.raft);
+        age.is_some_and(|age| age < self.slowdown.scale(LEASE)) && !self.gate.is_closed()
     }
 
     /// Returns true if this node was just elected: it has no quorum response yet and has not opened its term, which
@@ -213,15 +214,9 @@ impl Batcher {
         received.is_none() && self.leadership().is_none_or(|led| led.term.0 != term)
     }
 
-    /// Returns true if the role needs no polling: this node is not the leader, or is the sole voter and has opened its
-    /// term.
+    /// Returns true if the role needs no polling: this node is not the leader, or has opened its term.
     fn is_settled(&self) -> bool {
-        let consensus = self.consensus.borrow_watched();
-        let alone = consensus.membership_config.membership().voter_ids().count() < 2;
-        match consensus.state {
-            ServerState::Leader => alone && self.leadership().is_some(),
-            _ => true,
-        }
+        self.consensus.borrow_watched().state != ServerState::Leader || self.leadership().is_some()
     }
 
     async fn follow_leadership(&mut self) {

@@ -10,8 +10,7 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use model::NodeId;
 use openraft::{
-    Instant as _, ServerState, raft::TransferLeaderRequest,
-    type_config::async_runtime::watch::WatchReceiver,
+    ServerState, raft::TransferLeaderRequest, type_config::async_runtime::watch::WatchReceiver,
 };
 use parking_lot::Mutex;
 use tokio::{
@@ -148,9 +147,8 @@ impl Group {
             return vote.committed
                 && self.election_timer.leader_seen_within(self.election_timer.lease());
         }
-        let acked = self.raft.data_metrics().borrow_watched().last_quorum_acked;
-        self.raft.voter_ids().count() < 2
-            || acked.is_some_and(|at| at.elapsed() < self.scale(LEASE))
+        let age = self.renewals.quorum_age(&self.raft);
+        self.raft.voter_ids().count() < 2 || age.is_some_and(|age| age < self.scale(LEASE))
     }
 }
 

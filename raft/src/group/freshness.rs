@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use model::WallTime;
-use openraft::{Instant as _, type_config::async_runtime::watch::WatchReceiver};
 
 use super::{Group, Role};
 
@@ -31,8 +30,7 @@ impl Group {
     /// Returns the time since this replica, or the leader that it follows, last heard from a quorum.
     pub(crate) fn since_quorum(&self) -> Option<Duration> {
         if self.role_now().is_leader() {
-            let data = self.raft.data_metrics();
-            let acked = data.borrow_watched().last_quorum_acked.map(|at| at.elapsed());
+            let acked = self.renewals.quorum_age(&self.raft);
             // A sole voter needs no responses and gets none.
             let alone = self.raft.voter_ids().count() < 2;
             let silence = acked.filter(|_| !alone).unwrap_or_default();

@@ -1,9 +1,10 @@
 //! Sends the heartbeats of all groups that this node leads on one tick, so that they share packets. openraft
-//! (0.10.0-alpha.37) spreads its groups over the interval, so each would cost its own packets and wake-ups.
+//! (0.10.0-alpha.37) spreads its groups over the interval, so each would cost its own packets and wake-ups. Idle
+//! groups share one [`renewal`] instead.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeMap, pin::pin, sync::Arc, time::Duration};
 
-use futures_util::future::FutureExt;
+use futures_util::{StreamExt, future::FutureExt, stream::FuturesUnordered};
 use openraft::{ServerState, type_config::async_runtime::watch::WatchReceiver};
 use parking_lot::Mutex;
 use tokio::{
@@ -16,19 +17,26 @@ use super::{
     Group, Shared,
     heartbeat_gate::HeartbeatGate,
     machine::Raft,
-    peer::SnapshotReceiver,
+    peer::{PeerTransport, SnapshotReceiver},
     quiescence::Quiescence,
-    slowdown::{Estimator, Factor},
+    renewal::{self, Exchange, Lease, Renewals},
+    slowdown::{Estimator, Factor, Slowdown},
 };
 use crate::{
-    base::timing::{HEARTBEAT, LEASE},
-    store::types::StoredVote,
+    base::{
+        clock::Clock,
+        stalls::TIMER_SLACK,
+        timing::{HEARTBEAT, LEASE, millis},
+    },
+    store::{sync::SyncQueue, types::StoredVote},
 };
 
 /// Time after a tick within which its heartbeats have been sent.
 const TICK_WINDOW: Duration = Duration::from_millis(5);
 /// Interval on a standalone node, which only watches for a stalled disk and a shortage of CPU.
 const STANDALONE_INTERVAL: Duration = Duration::from_secs(1);
+/// Time for which stalls are measured after a late tick: enough ticks for the estimator's average to rise.
+const MEASURE_AFTER_LATE_TICK: Duration = Duration::from_secs(2);
 
 /// The time of the last heartbeat tick. Clones share it.
 #[derive(Debug, Clone, Default)]
@@ -52,51 +60,133 @@ impl Drop for HeartbeatTask {
 
 impl HeartbeatTask {
     pub(crate) fn start(groups: &[Group], shared: &Shared) -> Self {
-        let (heartbeat_tick, sync) = (shared.heartbeat_tick.clone(), shared.workers.sync.clone());
-        let slowdown = shared.slowdown.clone();
-        let quiescence = Quiescence::of(groups);
-        let receiver =
-            groups.iter().map(|group| (group.raft.clone(), group.snapshot_receiver.clone()));
-        let receiver: Vec<(Raft, SnapshotReceiver)> = receiver.collect();
-        let groups = groups.iter().map(|group| (group.raft.clone(), group.gate.clone()));
-        let groups: Vec<(Raft, HeartbeatGate)> = groups.collect();
-        let state = (groups, receiver, quiescence, slowdown, heartbeat_tick, sync);
-        let task = tasks::supervised("raft-heartbeats", state, |state| async move {
-            let (groups, receiver, mut quiescence, slowdown, heartbeat_tick, sync) = state;
-            let mut estimator = Estimator::new(slowdown.clone());
-            let (mut hung, mut starved) = (false, false);
+        let watched = groups.iter().map(|group| Watched {
+            raft: group.raft.clone(),
+            gate: group.gate.clone(),
+            renewals: group.renewals.clone(),
+            snapshot: group.snapshot_receiver.clone(),
+        });
+        let ticker = Ticker {
+            groups: watched.collect(),
+            quiescence: Quiescence::of(groups),
+            slowdown: shared.slowdown.clone(),
+            tick: shared.heartbeat_tick.clone(),
+            sync: shared.workers.sync.clone(),
+            transport: Arc::clone(&shared.transport),
+            clock: Arc::clone(&shared.clock),
+        };
+        Self(tokio::spawn(tasks::supervised("raft-heartbeats", ticker, Ticker::run)))
+    }
+}
+
+/// The heartbeat task's view of one group.
+#[derive(Clone)]
+struct Watched {
+    raft: Raft,
+    gate: HeartbeatGate,
+    renewals: Renewals,
+    snapshot: SnapshotReceiver,
+}
+
+#[derive(Clone)]
+struct Ticker {
+    groups: Vec<Watched>,
+    quiescence: Quiescence,
+    slowdown: Slowdown,
+    tick: HeartbeatTick,
+    sync: SyncQueue,
+    transport: Arc<dyn PeerTransport>,
+    clock: Arc<dyn Clock>,
+}
+
+impl Ticker {
+    async fn run(mut self) {
+        let mut estimator = Estimator::new(self.slowdown.clone());
+        let mut hung = false;
+        let mut starved = false;
+        let mut measure_until = Instant::now();
+        // Bounded, because each exchange times out.
+        let mut exchanges = FuturesUnordered::new();
+        loop {
+            estimator.update(self.groups.iter().map(|group| other_voters(&group.raft)));
+            starved = log_shortage(starved, self.slowdown.cpu());
+            let began = Instant::now();
+            let next = began + self.until_next_tick();
+            *self.tick.0.lock() = Some(began);
+            if std::mem::replace(&mut hung, self.sync.is_stalled()) != hung {
+                log_disk_stall(hung);
+            }
+            let is_standalone = self.quiescence.is_standalone();
+            for (node, leases) in self.tick_groups(hung, is_standalone) {
+                exchanges.push(renewal::send(&*self.transport, &self.slowdown, node, leases));
+            }
+            if is_standalone && estimator.is_calm() {
+                let _ = timeout(STANDALONE_INTERVAL, self.quiescence.changed()).await;
+                continue;
+            }
+            // Measuring stalls takes five wake-ups per tick, so it waits for a first sign of them.
+            let is_suspect = !estimator.is_calm() || began < measure_until;
+            let _measuring = is_suspect.then(|| self.slowdown.stalls().start_timer());
+            let mut due = pin!(sleep_until(next));
             loop {
-                estimator.update(groups.iter().map(|(group, _)| other_voters(group)));
-                starved = log_shortage(starved, slowdown.cpu());
-                let began = Instant::now();
-                *heartbeat_tick.0.lock() = Some(began);
-                if std::mem::replace(&mut hung, sync.is_stalled()) != hung {
-                    log_disk_stall(hung);
-                }
-                let is_standalone = quiescence.is_standalone();
-                let lease = slowdown.scale(LEASE);
-                groups
-                    .iter()
-                    .for_each(|(group, heartbeat_gate)| heartbeat_gate.update(hung, group, lease));
-                for (group, snapshot) in &receiver {
-                    snapshot
-                        .expire(StoredVote::from(&group.server_metrics().borrow_watched().vote));
-                }
-                for (group, heartbeat_gate) in groups.iter().filter(|(group, _)| leads(group)) {
-                    heartbeat_gate.update_quorum_age(group);
-                    if !is_standalone {
-                        send_heartbeat(group);
-                    }
-                }
-                if is_standalone && estimator.is_calm() {
-                    let _ = timeout(STANDALONE_INTERVAL, quiescence.changed()).await;
-                } else {
-                    let _measuring = slowdown.stalls().start_timer();
-                    sleep_until(began + slowdown.scale(HEARTBEAT)).await;
+                tokio::select! {
+                    biased;
+                    Some(exchange) = exchanges.next() => self.record(&exchange),
+                    () = &mut due => break,
                 }
             }
-        });
-        Self(tokio::spawn(task))
+            if next.elapsed() > TIMER_SLACK {
+                measure_until = Instant::now() + MEASURE_AFTER_LATE_TICK;
+            }
+        }
+    }
+
+    /// Takes the phase from the wall clock, so that one wake-up also serves the pollers and the ticks of nearby nodes.
+    fn until_next_tick(&self) -> Duration {
+        let past = self.clock.wall().0.unsigned_abs() % millis(HEARTBEAT);
+        self.slowdown.scale(HEARTBEAT) - Duration::from_millis(past).min(HEARTBEAT / 4)
+    }
+
+    /// Sends the heartbeats of the groups that need them, and returns the leases to renew at each node.
+    fn tick_groups(&self, hung: bool, is_standalone: bool) -> BTreeMap<u64, Vec<Lease>> {
+        let lease = self.slowdown.scale(LEASE);
+        let mut leases: BTreeMap<u64, Vec<Lease>> = BTreeMap::new();
+        for (number, Watched { raft, gate, renewals, snapshot }) in self.groups.iter().enumerate() {
+            let seen = raft.server_metrics().borrow_watched().clone();
+            gate.update(hung, raft, renewals, lease);
+            snapshot.expire(StoredVote::from(&seen.vote));
+            if seen.state != ServerState::Leader {
+                continue;
+            }
+            // A sole voter needs no responses and gets none.
+            let is_sole_voter = seen.membership_config.voter_ids().count() < 2;
+            let quorum_age = renewals.quorum_age(raft).filter(|_| !is_sole_voter);
+            gate.update_quorum_age(quorum_age.unwrap_or_default(), lease);
+            if is_standalone {
+                continue;
+            }
+            let idle = renewals.idle_lease(number, raft, lease).filter(|_| !gate.is_closed());
+            let Some(idle) = idle else {
+                send_heartbeat(raft);
+                continue;
+            };
+            let mut is_asleep = true;
+            for (node, _) in seen.membership_config.nodes().filter(|(node, _)| **node != seen.id) {
+                leases.entry(*node).or_default().push(idle);
+                is_asleep &= renewals.is_asleep(*node);
+            }
+            if !is_asleep {
+                send_heartbeat(raft);
+            }
+        }
+        leases
+    }
+
+    fn record(&self, exchange: &Exchange) {
+        for (lease, outcome) in &exchange.outcomes {
+            let group = &self.groups[lease.group];
+            group.renewals.record(&group.raft, exchange, *lease, *outcome);
+        }
     }
 }
 
@@ -124,10 +214,6 @@ fn log_shortage(was: bool, cpu: Factor) -> bool {
 
 fn other_voters(group: &Raft) -> Vec<u64> {
     group.voter_ids().filter(|voter| voter != group.node_id()).collect()
-}
-
-fn leads(group: &Raft) -> bool {
-    group.server_metrics().borrow_watched().state == ServerState::Leader
 }
 
 /// Triggers a heartbeat without waiting. A group with a full queue still has earlier heartbeats pending, and a stopped

@@ -12,11 +12,11 @@ use std::{
     time::Duration,
 };
 
-use openraft::{Instant as _, type_config::async_runtime::watch::WatchReceiver};
+use openraft::type_config::async_runtime::watch::WatchReceiver;
 use parking_lot::Mutex;
-use tokio::time::Instant;
+use tokio::{sync::Notify, time::Instant};
 
-use super::machine::Raft;
+use super::{machine::Raft, renewal::Renewals};
 
 /// Minimum pause, long enough for an election. A shorter one would restart the leader's tasks for nothing.
 const MIN_PAUSE: Duration = Duration::from_secs(1);
@@ -27,6 +27,7 @@ pub(crate) struct HeartbeatGate {
     since: Arc<Mutex<Option<Instant>>>,
     /// Milliseconds since this leader's last quorum response.
     quorum_age_ms: Arc<AtomicU32>,
+    lease_lost: Arc<Notify>,
 }
 
 impl HeartbeatGate {
@@ -41,31 +42,39 @@ impl HeartbeatGate {
     }
 
     /// Updates the age of the last quorum response. Call it on every heartbeat tick.
-    pub(crate) fn update_quorum_age(&self, raft: &Raft) {
-        let acked = raft.data_metrics().borrow_watched().last_quorum_acked.map(|at| at.elapsed());
-        // A sole voter needs no responses and gets none.
-        let heartbeat_gate = acked.filter(|_| raft.voter_ids().count() > 1).unwrap_or_default();
-        self.quorum_age_ms
-            .store(u32::try_from(heartbeat_gate.as_millis()).unwrap_or(u32::MAX), Relaxed);
+    pub(crate) fn update_quorum_age(&self, age: Duration, lease: Duration) {
+        self.quorum_age_ms.store(u32::try_from(age.as_millis()).unwrap_or(u32::MAX), Relaxed);
+        if age >= lease || self.is_closed() {
+            self.lease_lost.notify_one();
+        }
+    }
+
+    /// Waits for a tick at which this leader has no lease.
+    pub(crate) async fn lease_lost(&self) {
+        self.lease_lost.notified().await;
     }
 
     /// Starts or ends the pause, which lasts until the disk recovers. Call it on every heartbeat tick.
-    pub(crate) fn update(&self, disk_hangs: bool, raft: &Raft, lease: Duration) {
+    pub(crate) fn update(
+        &self,
+        disk_hangs: bool,
+        raft: &Raft,
+        renewals: &Renewals,
+        lease: Duration,
+    ) {
         let mut since = self.since.lock();
         let begun = since.is_some_and(|at| at.elapsed() < MIN_PAUSE);
-        let lasts = begun || disk_hangs && (since.is_some() || others_can_lead(raft, lease));
+        let lasts =
+            begun || disk_hangs && (since.is_some() || others_can_lead(raft, renewals, lease));
         *since = if lasts { since.or_else(|| Some(Instant::now())) } else { None };
     }
 }
 
 /// Returns true if a quorum that excludes this node has responded within the lease, in both voter sets during joint
 /// consensus.
-fn others_can_lead(raft: &Raft, lease: Duration) -> bool {
+fn others_can_lead(raft: &Raft, renewals: &Renewals, lease: Duration) -> bool {
     let metrics = raft.metrics().borrow_watched().clone();
-    let responds = |node: &u64| {
-        let received = metrics.heartbeat.as_ref().and_then(|all| all.get(node).copied().flatten());
-        *node != metrics.id && received.is_some_and(|at| at.elapsed() < lease)
-    };
+    let responds = |node: &u64| *node != metrics.id && renewals.has_response(raft, *node, lease);
     let suffice = |voters: &BTreeSet<u64>| {
         2 * voters.iter().filter(|node| responds(node)).count() > voters.len()
     };

@@ -6,9 +6,7 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use model::NodeId;
-use openraft::{
-    ChangeMembers, Instant as _, impls::BasicNode, type_config::async_runtime::watch::WatchReceiver,
-};
+use openraft::{ChangeMembers, impls::BasicNode, type_config::async_runtime::watch::WatchReceiver};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::Group;
@@ -228,6 +226,7 @@ impl Group {
             group,
             detail: e.to_string(),
         };
+        self.renewals.on_transfer(&self.raft);
         self.raft.trigger().transfer_leader(to.0).await.map_err(rejected)?;
         let gone = async {
             while self.raft.metrics().borrow_watched().current_leader == Some(node.0) {
@@ -256,10 +255,8 @@ impl Group {
         if has < last {
             return Ok(Some(format!("it has replicated {has} of {last} entries")));
         }
-        let metrics = self.raft.metrics().borrow_watched().clone();
-        let received = metrics.heartbeat.and_then(|all| all.get(&to.0).copied().flatten());
         let limit = self.scale(MAX_HEARTBEAT_AGE);
-        let lives = received.is_some_and(|at| at.elapsed() < limit);
+        let lives = self.renewals.has_response(&self.raft, to.0, limit);
         Ok((!lives).then(|| format!("it has not responded to a heartbeat for {limit:?}")))
     }
 }

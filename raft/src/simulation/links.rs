@@ -2,7 +2,10 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::Arc,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, AtomicU64, Ordering::Relaxed},
+    },
     time::Duration,
 };
 
@@ -13,7 +16,10 @@ use tokio::time::{sleep, timeout};
 
 use super::random_in;
 use crate::{
-    group::peer::{Call, PeerError, PeerTransport},
+    group::{
+        peer::{Call, PeerError, PeerTransport},
+        renewal::RENEWALS,
+    },
     shards::Shards,
 };
 
@@ -43,12 +49,31 @@ pub(crate) struct Net {
     /// The links that are cut, by direction.
     cut: Mutex<BTreeSet<(NodeId, NodeId)>>,
     faults: Mutex<LinkFaults>,
+    calls: AtomicU64,
+    rejects_renewals: AtomicBool,
 }
 
 impl Net {
     pub(crate) fn new() -> Arc<Self> {
         let (running, start_counts, cut) = (Mutex::default(), Mutex::default(), Mutex::default());
-        Arc::new(Self { running, start_counts, cut, faults: Mutex::new(LinkFaults::NONE) })
+        Arc::new(Self {
+            running,
+            start_counts,
+            cut,
+            faults: Mutex::new(LinkFaults::NONE),
+            calls: AtomicU64::default(),
+            rejects_renewals: AtomicBool::default(),
+        })
+    }
+
+    /// Returns the number of delivered calls.
+    pub(crate) fn calls(&self) -> u64 {
+        self.calls.load(Relaxed)
+    }
+
+    /// Makes all nodes respond to renewals like version 0.3.0.
+    pub(crate) fn reject_renewals(&self) {
+        self.rejects_renewals.store(true, Relaxed);
     }
 
     pub(crate) fn set_link_faults(&self, faults: LinkFaults) {
@@ -130,6 +155,10 @@ impl PeerTransport for Links {
                 return Err(PeerError::Unreachable { node: to, detail });
             };
             net.carry(from, to).await;
+            net.calls.fetch_add(1, Relaxed);
+            if call.group == RENEWALS && net.rejects_renewals.load(Relaxed) {
+                return Err(PeerError::Rejected { node: to, detail: "no such group".to_owned() });
+            }
             if net.repeats() {
                 // The response to the duplicate is dropped.
                 let _ = shards.handle_peer_request(from, call.group, &call.body).await;
