@@ -5,6 +5,7 @@ mod tests;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    pin::pin,
     sync::Arc,
     time::Duration,
 };
@@ -25,6 +26,8 @@ use super::{missing, pending::Pending, recheck::RecheckQueue, staged::Staged};
 const YIELD_EVERY: usize = 256;
 /// Interval between lookups of the cloud instance that a resource runs on.
 const INSTANCE_LOOKUP_INTERVAL: Duration = Duration::from_secs(10);
+/// A write that takes longer has met an outage, after which the current state matters more than a late replay.
+const MAX_OVERLAP: Duration = Duration::from_secs(1);
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(5));
 
 /// The feed from one source to one shard.
@@ -41,6 +44,7 @@ pub(super) struct Lane {
     deferred: BTreeSet<ResourceId>,
     rechecks: RecheckQueue,
     staged: Staged,
+    in_flight: Staged,
     /// The source's feeds, from which `synced` was last derived.
     feeds: Vec<Feed>,
     reported_feeds: Vec<FeedStatus>,
@@ -65,6 +69,7 @@ impl Lane {
             deferred: BTreeSet::new(),
             rechecks: RecheckQueue::default(),
             staged: Staged::default(),
+            in_flight: Staged::default(),
             feeds: Vec::new(),
             reported_feeds: Vec::new(),
             next_heartbeat: next_heartbeat(),
@@ -74,7 +79,7 @@ impl Lane {
     /// Runs until a later run of the source has started on this shard.
     pub(super) async fn run(mut self, pending: &Pending) {
         // Once this empty batch is acknowledged, the local replica has everything that earlier runs wrote.
-        let mut is_current = self.send(Vec::new()).await;
+        let mut is_current = self.write(Vec::new()).await;
         let left = self.shards.local_ids_of_source(self.shard, &self.id);
         self.source.inherit(
             &left.iter().filter_map(|id| self.shards.local_resource(id)).collect::<Vec<_>>(),
@@ -90,7 +95,7 @@ impl Lane {
             let feeds = self.feeds_to_report(is_heartbeat);
             let is_due = |due| due <= Instant::now() || pending.is_flushing(self.shard);
             if feeds.is_some() || self.staged.due.is_some_and(is_due) {
-                is_current = self.send(feeds.unwrap_or_default()).await;
+                is_current = self.send(feeds.unwrap_or_default(), pending).await;
                 continue;
             }
             if self.staged.due.is_none() {
@@ -142,19 +147,19 @@ impl Lane {
     }
 
     /// Evaluates the resources that may have changed, up to a full batch. Only the write is ever delayed, because a
-    /// later evaluation would miss a short fault.
-    async fn gather(&mut self, pending: &Pending) {
+    /// later evaluation would miss a short fault. Returns false if the rest must wait for a write.
+    async fn gather(&mut self, pending: &Pending) -> bool {
         let mut has_updates = false;
         for evaluated in 1_usize.. {
             if self.staged.is_full() {
                 self.staged.due = Some(Instant::now());
-                return;
+                return false;
             }
             let Some(id) = self.next(pending) else { break };
-            if self.staged.replaces(&id) {
+            if self.staged.replaces(&id) || self.in_flight.replaces(&id) {
                 pending.changed(id);
-                self.staged.due = Some(Instant::now());
-                return;
+                self.staged.due = (!self.staged.updates().is_empty()).then(Instant::now);
+                return false;
             }
             if let Some(update) = self.update_for(id.clone()) {
                 self.staged.push(id, update);
@@ -167,6 +172,7 @@ impl Lane {
         if has_updates {
             self.staged.due.get_or_insert(pending.schedule_write());
         }
+        true
     }
 
     fn next(&mut self, pending: &Pending) -> Option<ResourceId> {
@@ -221,8 +227,10 @@ impl Lane {
         match row {
             Some(row) if *row.spec == found.spec => {
                 let is_stored = || row.is_known(&source_observation, self.shards.now());
-                let is_known =
-                    self.staged.is_known(&id, &source_observation).unwrap_or_else(is_stored);
+                let is_known = [&self.staged, &self.in_flight]
+                    .into_iter()
+                    .find_map(|batch| batch.is_known(&id, &source_observation))
+                    .unwrap_or_else(is_stored);
                 (!is_known).then_some(SourceUpdate::Seen(id, source_observation))
             }
             _ => Some(SourceUpdate::Declared(found.spec.into(), source_observation)),
@@ -291,42 +299,67 @@ impl Lane {
         Some(self.reported_feeds.clone())
     }
 
-    /// Sends the staged updates, retrying until the shard responds. Returns false if this run of the source has been
-    /// superseded.
-    async fn send(&mut self, feeds: Vec<FeedStatus>) -> bool {
-        let batch = SourceBatch {
-            source: self.id.clone(),
-            epoch: self.epoch,
-            number: self.number,
-            updates: self.staged.take(),
-            feeds,
-        };
-        let mut backoff = BACKOFF;
-        loop {
-            match self.shards.feed(self.shard, batch.clone()).await {
-                Ok(Ok(_skipped)) => break,
-                Ok(Err(rejection)) => {
-                    debug!(source = %self.id, shard = %self.shard, %rejection, "the shard rejected this run of the source; stopping");
-                    return false;
-                }
-                // The outcome is unknown, so only the same batch may be sent next.
-                Err(error) => {
-                    if backoff.is_at_max() {
-                        warn!(source = %self.id, shard = %self.shard, %error, "cannot write discovered resources to the shard; retrying");
-                    }
-                    sleep(backoff.next_delay()).await;
-                }
+    /// Sends the staged updates, and meanwhile stages further ones, so that a slow disk hides no short fault. Returns
+    /// false if this run of the source has been superseded.
+    async fn send(&mut self, feeds: Vec<FeedStatus>, pending: &Pending) -> bool {
+        let mut write = pin!(self.write(feeds));
+        let began = Instant::now();
+        let mut may_gather = true;
+        let is_current = loop {
+            tokio::select! {
+                biased;
+                is_current = &mut write => break is_current,
+                () = pending.wait_for_changes(self.shard), if may_gather => {}
             }
-        }
-        self.number += 1;
-        for update in &batch.updates {
+            if pending.take_feed_change(self.shard) {
+                self.update_feeds();
+            }
+            may_gather = began.elapsed() < MAX_OVERLAP && self.gather(pending).await;
+        };
+        for update in std::mem::take(&mut self.in_flight).updates() {
             if let SourceUpdate::Declared(spec, _) = update
                 && let Some(row) = self.shards.local_resource(&spec.id)
             {
                 self.source.share_spec(&row.spec);
             }
         }
-        true
+        is_current
+    }
+
+    /// Makes the staged updates the batch in flight, and returns its write.
+    fn write(&mut self, feeds: Vec<FeedStatus>) -> impl Future<Output = bool> + use<> {
+        self.in_flight = std::mem::take(&mut self.staged);
+        let batch = SourceBatch {
+            source: self.id.clone(),
+            epoch: self.epoch,
+            number: self.number,
+            updates: self.in_flight.updates().to_vec(),
+            feeds,
+        };
+        self.number += 1;
+        propose(self.shards.clone(), self.shard, batch)
+    }
+}
+
+/// Proposes a batch, retrying until the shard responds. Returns false if the shard rejects this run of the source.
+async fn propose(shards: Shards, shard: ShardId, batch: SourceBatch) -> bool {
+    let source = &batch.source;
+    let mut backoff = BACKOFF;
+    loop {
+        match shards.feed(shard, batch.clone()).await {
+            Ok(Ok(_skipped)) => return true,
+            Ok(Err(rejection)) => {
+                debug!(%source, %shard, %rejection, "the shard rejected this run of the source; stopping");
+                return false;
+            }
+            // The outcome is unknown, so only the same batch may be sent next.
+            Err(error) => {
+                if backoff.is_at_max() {
+                    warn!(%source, %shard, %error, "cannot write discovered resources to the shard; retrying");
+                }
+                sleep(backoff.next_delay()).await;
+            }
+        }
     }
 }
 

@@ -1,4 +1,4 @@
-//! The updates that a lane has found but not yet sent.
+//! The updates that a lane has found but that its shard has not yet applied.
 //!
 //! Invariant: no update replaces an earlier one, so a resource that fails and recovers within a batch has both
 //! transitions.
@@ -17,7 +17,7 @@ const MAX_BYTES: usize = 128 * 1024;
 /// A fault ages by less while it is staged. If it is older still, its start has been corrected.
 const MAX_AGING: Millis = Millis::from_secs(1);
 
-/// The next batch of a lane.
+/// A batch of a lane.
 #[derive(Default)]
 pub(super) struct Staged {
     updates: Vec<SourceUpdate>,
@@ -58,9 +58,8 @@ impl Staged {
         )
     }
 
-    /// Removes and returns the updates.
-    pub(super) fn take(&mut self) -> Vec<SourceUpdate> {
-        std::mem::take(self).updates
+    pub(super) fn updates(&self) -> &[SourceUpdate] {
+        &self.updates
     }
 
     fn last_update(&self, id: &ResourceId) -> Option<&SourceUpdate> {

@@ -22,11 +22,11 @@ impl Fixture {
         let epoch = shards.start_source(source()).await.unwrap();
         let shard = shards.shard_of(&POD.parse().unwrap());
         let mut lane = Lane::new(shards.clone(), (source(), epoch), shard, mock.clone());
-        assert!(lane.send(Vec::new()).await);
+        assert!(lane.write(Vec::new()).await);
         lane.update_feeds();
         let mut fixture = Self { lane, mock, pending: Pending::new(shards) };
         fixture.observe(SourceObservation::default()).await;
-        assert!(fixture.lane.send(Vec::new()).await);
+        assert!(fixture.lane.send(Vec::new(), &fixture.pending).await);
         fixture
     }
 
@@ -53,7 +53,7 @@ async fn a_fault_that_ends_within_a_batch_has_both_transitions() {
     let start = shards.cursor().shards[&fixture.lane.shard];
     fixture.observe(evicted(Millis(0))).await;
     fixture.observe(SourceObservation::default()).await;
-    assert!(fixture.lane.send(Vec::new()).await);
+    assert!(fixture.lane.send(Vec::new(), &fixture.pending).await);
     let changes = shards.declarations(fixture.lane.shard, start, 10).unwrap().changes;
     let transitions = changes.iter().filter(|change| change.kind == ChangeKind::Transition);
     let statuses: Vec<_> = transitions.map(|change| change.row.resource.status()).collect();
@@ -68,7 +68,7 @@ async fn a_staged_fault_is_repeated_only_if_it_began_earlier() {
         fixture.observe(evicted(Millis(lasted))).await;
     }
     let seen = |lasted| SourceUpdate::Seen(POD.parse().unwrap(), evicted(Millis(lasted)));
-    assert_eq!(fixture.lane.staged.take(), [seen(0), seen(600_000)]);
+    assert_eq!(fixture.lane.staged.updates(), [seen(0), seen(600_000)]);
     fixture.lane.shards.close().await;
 }
 
@@ -79,9 +79,21 @@ async fn a_resource_that_returns_before_its_removal_is_sent_is_declared_again() 
     fixture.evaluate().await;
     fixture.observe(SourceObservation::default()).await;
     for expected in [None, Some(HealthStatus::Healthy)] {
-        assert!(fixture.lane.send(Vec::new()).await);
+        assert!(fixture.lane.send(Vec::new(), &fixture.pending).await);
         assert_eq!(status(&fixture.lane.shards, POD), expected);
         fixture.lane.gather(&fixture.pending).await;
     }
+    fixture.lane.shards.close().await;
+}
+
+#[tokio::test]
+async fn a_recovery_is_staged_while_its_fault_is_in_flight() {
+    let mut fixture = Fixture::new().await;
+    fixture.observe(evicted(Millis(0))).await;
+    fixture.mock.put(POD, SourceObservation::default());
+    fixture.pending.changed(POD.parse().unwrap());
+    assert!(fixture.lane.send(Vec::new(), &fixture.pending).await);
+    let recovery = SourceUpdate::Seen(POD.parse().unwrap(), SourceObservation::default());
+    assert_eq!(fixture.lane.staged.updates(), [recovery]);
     fixture.lane.shards.close().await;
 }
