@@ -25,7 +25,8 @@ pub(super) const BENCH: Bench = Bench {
     run: |plan| run(plan).boxed_local(),
 };
 
-const SHARDS: [u32; 3] = [1, 16, 64];
+const DEFAULT_SHARDS: u32 = 16;
+const SHARDS: [u32; 3] = [1, DEFAULT_SHARDS, 64];
 /// Wait after the last group has all its voters, so that bootstrap traffic is not measured.
 const SETTLE: Duration = Duration::from_secs(5);
 const WINDOW: Duration = Duration::from_secs(20);
@@ -103,7 +104,9 @@ fn outcome(ours: &[Vec<Cost>], peers: &[Cost], missing: Option<&str>) -> Outcome
                 if *shards == 1 { "1 shard".to_owned() } else { format!("{shards} shards") };
             let row = Row::new(format!("idle, {of_ours}; vs. etcd's single group"), metric)
                 .samples(each(costs, of), each(peers, of));
-            rows.push(Row { not_run: missing.map(str::to_owned), ..row });
+            let target = (metric.starts_with("CPU") && *shards == DEFAULT_SHARDS)
+                .then_some(Target::RatioAtMost(1.0));
+            rows.push(Row { not_run: missing.map(str::to_owned), target, ..row });
         }
     }
     for (metric, of) in METRICS {

@@ -50,7 +50,16 @@ impl DerefMut for Cluster {
 impl Cluster {
     /// Starts three fresh nodes, bootstraps the cluster and waits until every group has three voters.
     pub(in super::super) async fn start(plan: &Plan, config: &Config) -> Result<Self> {
-        let addresses = (0..NODES).map(|_| ListenAddresses::loopback()).collect::<Result<_>>()?;
+        Self::start_with_size(plan, config, NODES).await
+    }
+
+    /// Like [`Self::start`], with any number of nodes.
+    pub(in super::super) async fn start_with_size(
+        plan: &Plan,
+        config: &Config,
+        size: usize,
+    ) -> Result<Self> {
+        let addresses = (0..size).map(|_| ListenAddresses::loopback()).collect::<Result<_>>()?;
         let scratch = plan.create_scratch()?;
         let mut cluster =
             harness::Cluster::prepare_in(&scratch, addresses, config, binary::path()?)?;
