@@ -30,7 +30,7 @@ pub use number::format_value;
 pub use parse::{Query, format_selector, restrict, selector};
 pub use row::Steps;
 pub use select::Read;
-pub use store_labels::{StoreLabels, stored_name};
+pub use store_labels::StoreLabels;
 
 /// Stack size for threads that parse or evaluate queries. Both recurse as deeply as the query nests.
 pub const STACK_SIZE: usize = 64 << 20;

@@ -16,25 +16,26 @@ pub struct StoreLabels {
     pub external: Labels,
     /// The labels that the store adds, such as Thanos's `tenant_id`. Its older series need not have them.
     pub added: Labels,
-}
-
-/// Returns the name under which a series' own label is stored beside the `external` labels. No two names get the same.
-#[must_use]
-pub fn stored_name<'a>(name: &'a str, external: &Labels) -> Cow<'a, str> {
-    if is_displaced(name, external) { format!("{EXPORTED}{name}").into() } else { name.into() }
-}
-
-fn is_displaced(name: &str, external: &Labels) -> bool {
-    let mut names = std::iter::successors(Some(name), |name| name.strip_prefix(EXPORTED));
-    names.any(|name| !external.get(name).is_empty())
+    /// A label that the store would overwrite.
+    pub reserved: Option<&'static str>,
 }
 
 impl StoreLabels {
+    /// Returns the name under which a series' own label is stored. No two names get the same.
+    #[must_use]
+    pub fn stored_name<'a>(&self, name: &'a str) -> Cow<'a, str> {
+        if self.is_displaced(name) { format!("{EXPORTED}{name}").into() } else { name.into() }
+    }
+
+    fn is_displaced(&self, name: &str) -> bool {
+        let mut names = std::iter::successors(Some(name), |name| name.strip_prefix(EXPORTED));
+        names.any(|name| self.reserved == Some(name) || !self.external.get(name).is_empty())
+    }
+
     /// Returns the original name of a stored label, or `None` for an external label.
     #[must_use]
     pub fn restore_name<'a>(&self, name: &'a str) -> Option<&'a str> {
-        let original =
-            name.strip_prefix(EXPORTED).filter(|rest| is_displaced(rest, &self.external));
+        let original = name.strip_prefix(EXPORTED).filter(|rest| self.is_displaced(rest));
         self.external.get(name).is_empty().then(|| original.unwrap_or(name))
     }
 
@@ -50,7 +51,7 @@ impl StoreLabels {
     pub fn matchers(&self, own: &[Matcher]) -> Vec<Matcher> {
         let mut all = own.to_vec();
         for matcher in &mut all {
-            matcher.name = stored_name(&matcher.name, &self.external).into_owned();
+            matcher.name = self.stored_name(&matcher.name).into_owned();
         }
         all.extend(self.external.iter().map(|(name, value)| Matcher::equal(name, value)));
         all

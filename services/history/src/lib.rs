@@ -59,7 +59,7 @@ pub use backup::{BlockListing, ListedBlock, RestoredHistory};
 pub use cache::{RangeQuery, RangeResponse};
 pub use endpoint::{Endpoint, body as read_response};
 pub use external::{ExternalPeriod, ExternalStatus, is_local_metric};
-pub use import::ReadBack;
+pub use import::{Imported, ReadBack};
 pub use problems::Problem;
 pub use push::PushMethod;
 pub use query::{QUERY_TIMEOUT, QueryContext};

@@ -142,7 +142,7 @@ fn promql(bytes: &[u8]) {
     let scope = "team=a".parse().expect("it is a selector");
     let labels = promql::StoreLabels {
         external: series::Labels::of([("job", "eu")]),
-        added: series::Labels::default(),
+        ..promql::StoreLabels::default()
     };
     let rewritten =
         promql::restrict(&text, &scope, &labels).and_then(|text| promql::Query::parse(&text));

@@ -64,11 +64,18 @@ async fn results_across_the_switch_equal_those_of_a_node_that_has_everything() -
     let (_reference, reference) = start(&json!({"late": "9d"})).await?;
     let (node, api) = start(&json!({})).await?;
     let base = now();
-    // The series has a label of its own with the name of the external one.
-    let own = |minutes| orders(&[("site", "shop")], base, minutes);
+    // The series has labels of its own with the names of the external and the added one.
+    let own = |minutes| orders(&[("site", "shop"), ("tenant_id", "7")], base, minutes);
     let old = -WEEK_MINUTES - 300..-120;
     reference.write(&own(old.start..10)).await?;
-    store.api.write(&orders(&[("site", "eu"), ("exported_site", "shop")], base, old)).await?;
+    store
+        .api
+        .write(&orders(
+            &[("site", "eu"), ("exported_site", "shop"), ("exported_tenant_id", "7")],
+            base,
+            old,
+        ))
+        .await?;
     store.api.write(&orders(&[("site", "us")], base, -300..10)).await?;
     api.write(&own(-120..0)).await?;
     switch(&node, &config(&json!({"external": store.section()})), &store).await?;
@@ -77,10 +84,10 @@ async fn results_across_the_switch_equal_those_of_a_node_that_has_everything() -
     let [start, end] = [base - 4 * HOUR, base + 9 * MINUTE].map(seconds);
     let range = [("start", &*start), ("end", &end), ("step", "60"), ("time", &end)];
     for expr in [
-        "orders{site='shop'}",
+        "orders{site='shop',tenant_id='7'}",
         "rate(orders[1h])",
         "orders - orders offset 1w",
-        "orders / sum by (site) (orders)",
+        "orders / sum by (site, tenant_id) (orders)",
         "orders - orders @ start()",
         "max_over_time(irate(orders[3m])[30m:1m])",
         "absent(orders{site='us'})",
@@ -105,7 +112,7 @@ async fn results_across_the_switch_equal_those_of_a_node_that_has_everything() -
         1
     );
     let page = node.client().get("/federate?match[]=orders").await?.text;
-    assert!(page.contains("orders{site=\"shop\"} 400"), "{page}");
+    assert!(page.contains("tenant_id=\"7\"} 400"), "{page}");
 
     *store.fault.lock() = Some(Fault::Partial);
     assert_eq!(api.post_form("query", &[("query", "orders")]).await?.status, 503);

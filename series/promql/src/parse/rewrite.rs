@@ -6,7 +6,7 @@
 use series::{Matcher, Operator, Scope};
 
 use super::Parser;
-use crate::{Error, Result, StoreLabels, ast::Modifiers, stored_name};
+use crate::{Error, Result, StoreLabels, ast::Modifiers};
 
 const MAX_OUTPUT_BYTES: usize = 1 << 20;
 
@@ -16,7 +16,7 @@ const MAX_OUTPUT_BYTES: usize = 1 << 20;
 ///
 /// Fails if the query is invalid, calls `info`, or becomes too long.
 pub fn restrict(text: &str, scope: &Scope, labels: &StoreLabels) -> Result<String> {
-    if scope.is_all() && labels.names().next().is_none() {
+    if scope.is_all() && labels.names().next().is_none() && labels.reserved.is_none() {
         return Ok(text.to_owned());
     }
     let matchers: Vec<_> = labels.matchers(scope.matchers()).iter().map(without_equality).collect();
@@ -69,7 +69,7 @@ impl Parser<'_> {
     /// Replaces the output since `mark`, which is the name of a label, with its name in the store.
     pub(super) fn rename_label(&mut self, mark: usize, name: &str, format: fn(&str) -> String) {
         let Some(Rewriter { labels, output, .. }) = &mut self.rewriter else { return };
-        let stored = stored_name(name, &labels.external);
+        let stored = labels.stored_name(name);
         if stored != name {
             output.replace_range(mark.., &format(&stored));
         }

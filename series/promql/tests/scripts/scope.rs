@@ -6,7 +6,7 @@ use std::{
 };
 
 use bellwether_promql::{
-    Error, Query, QueryLimits, QueryResult, Steps, StoreLabels, evaluate, restrict, stored_name,
+    Error, Query, QueryLimits, QueryResult, Steps, StoreLabels, evaluate, restrict,
 };
 use series::{Batch, Labels, NAME, Scope, Store};
 
@@ -143,16 +143,16 @@ fn the_labels_of_an_external_store_change_no_result() {
     let of_cluster = |cluster| StoreLabels {
         external: Labels::of([("team", cluster)]),
         added: Labels::of([("tenant_id", "default")]),
+        reserved: Some("job"),
     };
     let directory = tempfile::tempdir().unwrap();
     let [local, remote] =
         ["local", "remote"].map(|name| Store::open(&directory.path().join(name)).unwrap());
     fill(&local, &Scope::ALL);
-    for StoreLabels { external, added } in ["shop", "other"].map(of_cluster) {
+    for labels in ["shop", "other"].map(of_cluster) {
         fill_as(&remote, &Scope::ALL, |own| {
-            let start = Labels::of(external.iter().chain(added.iter()));
-            own.iter()
-                .fold(start, |all, (name, value)| all.with(&stored_name(name, &external), value))
+            let start = Labels::of(labels.external.iter().chain(labels.added.iter()));
+            own.iter().fold(start, |all, (name, value)| all.with(&labels.stored_name(name), value))
         });
     }
     let restored = |store, text: &str, scope: &Scope, labels: &StoreLabels| {

@@ -82,15 +82,27 @@ impl RemoteWriteTarget {
         }
     }
 
-    /// Returns `None` if there is nothing to add.
+    /// Returns the label that the external store overwrites by default. Only Thanos has this path.
+    pub(crate) fn reserved_label(&self) -> Option<&'static str> {
+        (self.is_external && self.endpoint.url.path().ends_with("/api/v1/receive"))
+            .then_some("tenant_id")
+    }
+
+    /// Returns `None` if there is nothing to change.
     pub(crate) fn with_external_labels(&self, own: LabelsRef<'_>) -> Option<Labels> {
         let added = &self.external_labels;
-        added.iter().next()?;
+        let reserved = self.reserved_label();
+        let is_reserved = |reserved| own.iter().any(|(name, _)| name.ends_with(reserved));
+        if added.iter().next().is_none() && !reserved.is_some_and(is_reserved) {
+            return None;
+        }
         if !self.is_external {
             return Some(Labels::of(added.iter().chain(own.iter())));
         }
         // Queries match these labels, so a series with another value would be invisible, or appear in another cluster.
-        let renamed = own.iter().map(|(name, value)| (promql::stored_name(name, added), value));
+        let store =
+            promql::StoreLabels { external: added.clone(), added: Labels::default(), reserved };
+        let renamed = own.iter().map(|(name, value)| (store.stored_name(name), value));
         let renamed: Vec<_> = renamed.collect();
         Some(Labels::of(renamed.iter().map(|(name, value)| (&**name, *value)).chain(added.iter())))
     }

@@ -65,7 +65,8 @@ impl Remote<'_> {
                 || Some(journal_watermark(&self.history.0)),
                 limits,
             )?;
-            return Ok(StoreLabels { external: external.labels.clone(), added });
+            let reserved = external.write.as_ref().and_then(|write| write.reserved_label());
+            return Ok(StoreLabels { external: external.labels.clone(), added, reserved });
         }
         let configured = self.remote_write_labels();
         let recent = self.history.now().0 - LOOKBACK..=i64::MAX;
@@ -76,7 +77,7 @@ impl Remote<'_> {
         let own = self.store.label_names(selectors, &(i64::MIN..=i64::MAX));
         let [external, added] =
             [configured, added].map(|labels| labels.filter(|name| !own.contains(name)));
-        Ok(StoreLabels { external, added })
+        Ok(StoreLabels { external, added, reserved: None })
     }
 
     fn added_labels(

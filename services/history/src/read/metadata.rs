@@ -7,7 +7,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use promql::{
     Error, QueryLimits, StoreLabels, format_selector,
     response::{self, LabelSet, Number, Time},
-    stored_name,
 };
 use serde::{Deserialize, de::DeserializeOwned};
 use series::{DAY, Exemplar, Labels, Matcher, Metadata, NAME, Operator};
@@ -77,8 +76,7 @@ impl QueryContext<'_> {
             selectors,
             range,
             |remote, labels| {
-                let route =
-                    format!("label/{}/values", escaped(&stored_name(name, &labels.external)));
+                let route = format!("label/{}/values", escaped(&labels.stored_name(name)));
                 let mut values: Vec<String> =
                     remote.get(&route, &remote.filter(selectors, range, labels), &self.bounds)?;
                 values.retain(|value| value != labels.added.get(name));

@@ -149,7 +149,13 @@ impl Selection<'_> {
             result.map(|result| result.value.into_series())
         };
         let mut all = query(format!("{selector}[{}ms]", end - self.fetched.start() + 1))?;
-        // The API omits staleness markers, so a series that has ended would linger for the lookback delta.
+        // VictoriaMetrics has no NaN values, and prints its staleness markers as NaN.
+        let values = all.iter_mut().flat_map(|series| &mut series.samples.values);
+        let mut markers = values.filter(|value| value.is_nan()).peekable();
+        if markers.peek().is_some() && query("vector(NaN)".to_owned())?.is_empty() {
+            markers.for_each(|value| *value = STALE);
+        }
+        // Prometheus omits staleness markers, so a series that has ended would linger for the lookback delta.
         if !all.is_empty() && end == *self.range.end() {
             let current: HashSet<_> =
                 query(selector)?.into_iter().map(|series| series.labels).collect();

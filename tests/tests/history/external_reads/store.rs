@@ -51,7 +51,7 @@ impl Store {
     /// Returns the section `history.external`.
     pub(super) fn section(&self) -> Value {
         json!({
-            "write": {"url": format!("{}/api/v1/write", self.url)},
+            "write": {"url": format!("{}/api/v1/receive", self.url)},
             "read": {"url": self.url},
             "labels": {"site": "eu"},
         })
@@ -65,7 +65,9 @@ impl Store {
     ) -> Result<(StatusCode, String)> {
         let fault = *self.fault.lock();
         let response = match fault {
-            _ if uri.path() == "/api/v1/write" => self.api.send_samples(with_tenant(body)?).await?,
+            _ if uri.path() == "/api/v1/receive" => {
+                self.api.send_samples(with_tenant(body)?).await?
+            }
             Some(Fault::Hanging) => std::future::pending().await,
             Some(fault) => {
                 let data = if uri.path().contains("query") {

@@ -2,7 +2,7 @@
 
 use anyhow::{Context, Result, ensure};
 use bellwether_tests::{
-    Config, Node, eventually,
+    Config, Node,
     history::{Api, now},
 };
 use reqwest::Method;
@@ -67,12 +67,13 @@ async fn a_team_sees_only_its_own_series_of_this_cluster_in_the_external_store()
         "/api/v1/status/tsdb",
         "/federate?match[]=m",
     ] {
-        let text = eventually(path, WAIT, async || {
-            let text = team.caller.send(&Method::GET, path, &Value::Null).await?.text;
-            ensure!(text.contains("visible"), "{text}");
-            Ok(text)
-        })
-        .await?;
+        let text = WAIT
+            .until(path, async || {
+                let text = team.caller.send(&Method::GET, path, &Value::Null).await?.text;
+                ensure!(text.contains("visible"), "{text}");
+                Ok(text)
+            })
+            .await?;
         assert!(!text.contains("hidden"), "{path}: {text}");
     }
     Ok(())
