@@ -2,16 +2,19 @@
 
 use std::fs;
 
-use anyhow::{Result, ensure};
-use axum::{Router, routing::get};
+use anyhow::{Context, Result, ensure};
+use axum::{
+    Router,
+    http::StatusCode,
+    response::Html,
+    routing::{get, post},
+};
 use bellwether_tests::{Cluster, Node, eventually, history::now};
 use rustix::process::Signal;
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
 
 use crate::support::{WAIT_TIMEOUT, api, body, config, start, until};
-
-const SCRAPES: &str = "sum(count_over_time(up[1h]))";
 
 /// Returns a section with one target, whose three series exceed the local limit.
 async fn history(store: &Node) -> Result<Value> {
@@ -74,9 +77,15 @@ async fn samples_outlast_a_crash_of_the_store_and_of_the_node() -> Result<()> {
     store.kill()?;
     let outage = now();
     wait_for_problem(&node, "writes fail").await?;
-    let before = api.value(SCRAPES).await?;
-    until(&api, &format!("{SCRAPES} >= bool {before} + 2"), 1.0).await?;
-    let crash = (api.value("timestamp(up)").await? * 1_000.0).round() as i64;
+    let crash = eventually("two scrapes are queued", WAIT_TIMEOUT, async || {
+        // The response may have a warning about the store, which `Api::value` rejects.
+        let response = api.get("query", &[("query", "round(timestamp(up) * 1000)")]).await?.json();
+        let text = response["data"]["result"][0]["value"][1].as_str().context("no sample")?;
+        let last = text.parse::<f64>()? as i64;
+        ensure!(last > outage + 2_000, "the last scrape was at {last}");
+        anyhow::Ok(last)
+    })
+    .await?;
     node.kill()?;
     store.launch().await?;
     node.launch().await?;
@@ -86,6 +95,24 @@ async fn samples_outlast_a_crash_of_the_store_and_of_the_node() -> Result<()> {
     assert!(expected[0].is_object());
     for series in ["up", "visits{page='c'}"] {
         assert_eq!(stored.query(&count(series), crash).await?, expected, "{series}");
+    }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_gateway_neither_accepts_nor_rejects_samples_for_the_store() -> Result<()> {
+    let listener = TcpListener::bind("127.0.0.1:0").await?;
+    let address = listener.local_addr()?;
+    let routes = Router::new()
+        .route("/sign-in", post(async || Html("<form></form>")))
+        .route("/tls", post(async || (StatusCode::BAD_REQUEST, "this port expects HTTPS")));
+    tokio::spawn(async { axum::serve(listener, routes).await });
+    for path in ["sign-in", "tls"] {
+        let url = json!({"url": format!("http://{address}/{path}")});
+        let node = Node::start(&config(&json!({"external": {"write": url, "read": url}}))).await?;
+        wait_for_problem(&node, "writes fail").await?;
+        let response = api(&node).send_samples(body("orders", &[("a", now(), 7.0)])).await?;
+        assert_eq!(response.status, 503, "{path}");
     }
     Ok(())
 }

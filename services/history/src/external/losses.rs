@@ -50,7 +50,7 @@ struct Window {
     lost: u64,
     /// True if the queue has failed, which matters at any rate.
     is_severe: bool,
-    reason: String,
+    description: String,
 }
 
 impl Losses {
@@ -70,25 +70,35 @@ impl Losses {
                 sent_before: self.sent,
                 lost: 0,
                 is_severe: false,
-                reason: reason.to_owned(),
+                description: String::new(),
             }
         });
         window.lost += samples;
         window.last_loss = Instant::now();
-        if matches!(loss, Loss::Overflow | Loss::Disk) {
-            window.is_severe = true;
-            reason.clone_into(&mut window.reason);
+        let is_severe = matches!(loss, Loss::Overflow | Loss::Disk);
+        if is_severe || !window.is_severe {
+            window.is_severe = is_severe;
+            window.description = format!("samples were dropped: {reason}");
         }
     }
 
+    /// Describes any recent loss.
+    pub(super) fn warning(&self) -> Option<String> {
+        self.recent().next().map(|window| window.description.clone())
+    }
+
+    /// Describes a recent loss that justifies the alert.
     pub(super) fn problem(&self) -> Option<String> {
-        let windows = self.current.iter().chain(&self.previous);
-        let mut recent = windows.filter(|window| window.last_loss.elapsed() < WINDOW);
-        let found = recent.find(|window| {
+        let found = self.recent().find(|window| {
             let total = window.lost + self.sent - window.sent_before;
             window.is_severe || window.lost * 100 > total * MAX_LOST_PERCENT
         });
-        found.map(|window| format!("samples were dropped: {}", window.reason))
+        found.map(|window| window.description.clone())
+    }
+
+    fn recent(&self) -> impl Iterator<Item = &Window> {
+        let windows = self.current.iter().chain(&self.previous);
+        windows.filter(|window| window.last_loss.elapsed() < WINDOW)
     }
 }
 
@@ -106,6 +116,7 @@ mod tests {
             losses.sent += 1_000;
             tokio::time::advance(WINDOW * 3 / 4).await;
             assert_eq!(losses.problem().is_some(), is_problem, "{samples}");
+            assert_eq!(losses.warning().unwrap(), "samples were dropped: why");
             tokio::time::advance(WINDOW).await;
             assert_eq!(losses.problem(), None);
         }

@@ -69,16 +69,20 @@ impl History {
         self.0.report_store_failure(reason);
     }
 
-    /// Returns the state of `history.external`, if that is set.
+    /// Returns the state of `history.external`, if that is set, or of a `read_url` that fails.
     #[must_use]
     pub fn external_status(&self) -> Option<ExternalStatus> {
         let shared = &self.0;
-        shared.current_settings().external.as_ref()?;
+        let is_configured = shared.current_settings().external.is_some();
         let mut problems: Vec<_> =
             self.problems().into_iter().filter_map(Problem::into_store_failure).collect();
+        problems.extend(shared.external.losses.lock().warning());
         problems.sort();
         problems.dedup();
-        if !shared.supports_external() {
+        if !is_configured && problems.is_empty() {
+            return None;
+        }
+        if is_configured && !shared.supports_external() {
             problems.push("samples are stored locally until all nodes are upgraded".to_owned());
         }
         let since = shared.external_since();

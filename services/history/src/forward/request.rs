@@ -16,6 +16,9 @@ use crate::{
     settings::RemoteWriteTarget,
 };
 
+/// Words in the errors of Prometheus, Thanos and Mimir about the content of a message.
+const CONTENT_WORDS: [&str; 4] = ["sample", "series", "label", "out of bounds"];
+
 #[derive(Clone)]
 pub(crate) struct WriteRequest {
     pub(crate) receiver: Arc<RemoteWriteTarget>,
@@ -68,11 +71,25 @@ impl Outbound for WriteRequest {
     async fn send(&self, shared: &Shared) -> Result<SendOutcome, Failure> {
         let response = self.post().await.map_err(Failure::Unreachable)?;
         let status = response.status();
+        // The external store has the only copy, so a gateway must not accept or reject samples in its place.
+        let is_external = self.receiver.is_external;
+        let is_page = is_web_page(&response);
+        if is_external && status.is_success() && is_page {
+            let reason =
+                format!("HTTP {status} with a web page; check the URL and the credentials");
+            return Err(Failure::Unreachable(reason));
+        }
         if status.is_success() {
             return Ok(SendOutcome::Accepted);
         }
         let requested_delay = retry_after(&response, shared.shards.now());
         let reason = endpoint::describe_error(response).await;
+        if is_external
+            && status == StatusCode::BAD_REQUEST
+            && (is_page || self.is_always_the_response(&reason).await)
+        {
+            return Err(Failure::Unreachable(reason));
+        }
         match status {
             StatusCode::BAD_REQUEST
             | StatusCode::CONFLICT
@@ -92,7 +109,25 @@ impl Outbound for WriteRequest {
     }
 }
 
+fn is_web_page(response: &Response) -> bool {
+    response
+        .headers()
+        .get(CONTENT_TYPE)
+        .is_some_and(|kind| kind.as_bytes().starts_with(b"text/html"))
+}
+
 impl WriteRequest {
+    /// True if a message without samples fails in the same way, as plain HTTP to an HTTPS port does.
+    async fn is_always_the_response(&self, reason: &str) -> bool {
+        if CONTENT_WORDS.iter().any(|word| reason.contains(word)) {
+            return false;
+        }
+        match self.probe().post().await {
+            Ok(response) => endpoint::describe_error(response).await == reason,
+            Err(_) => true,
+        }
+    }
+
     async fn post(&self) -> Result<Response, String> {
         let endpoint = &self.receiver.endpoint;
         let request = endpoint

@@ -72,7 +72,7 @@ impl AgentWriter {
                 Delivery::Queued,
                 || Ok(batch.into()),
             );
-            problems.extend(written.await?.rejection_message());
+            problems.extend(Box::pin(written).await?.rejection_message());
         }
         // The agent deletes its copy next.
         if shared.external_since().is_some() {
