@@ -25,12 +25,12 @@ start_thanos() {
     hashring=$(printf '[{"endpoints": ["%s", "%s", "%s"]}]' "${endpoints[@]}")
     for n in 1 2 3; do
         # The out-of-order window is as long as the retention, so that `history import` works.
-        launch_thanos "$n" "receiver$n" "$thanos" receive --label "replica=\"$n\"" \
+        launch_thanos "$n" "receiver$n" "$thanos" receive --label "receive_replica=\"$n\"" \
             --remote-write.address "$(thanos_address "$n" 2)" --receive.capnproto-address "$(thanos_address "$n" 3)" \
             --receive.local-endpoint "$(thanos_address "$n" 1)" --receive.hashrings "$hashring" \
             --receive.replication-factor 3 --tsdb.path "$directory/receiver$n/data" \
             --tsdb.retention 30d --tsdb.out-of-order.time-window 30d
     done
-    launch_thanos 0 querier "$thanos" query --query.replica-label replica --deduplication.func chain \
+    launch_thanos 0 querier "$thanos" query --query.replica-label receive_replica --deduplication.func chain \
         "${endpoints[@]/#/--endpoint=}"
 }

@@ -155,5 +155,8 @@ fn report(totals: &Totals, url: &str, output: &Output) -> Result<Verdict, CliErr
         local(newest)
     );
     output.show(&json!(totals), |_| Vec::new(), |_| summary)?;
+    if let Some(warning) = &totals.warning {
+        note(&format!("warning: {warning}"));
+    }
     totals.rejection().map_or(Ok(Verdict::Good), |text| Err(CliError::Failed(text)))
 }

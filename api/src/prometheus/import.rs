@@ -2,7 +2,7 @@
 
 use api_types::history_import::ImportedView;
 use axum::{Json, extract::Request};
-use history::ReadBack;
+use history::{Imported, ReadBack};
 use serde_json::{Value, json};
 use wire::remote_write::{self, Version};
 
@@ -34,7 +34,12 @@ pub(super) async fn batch(
     let scope = api.caller().scope().team();
     let destination = history.import_destination(&scope);
     let decode = move || remote_write::decode(Version::V1, &body);
-    let admission = history.import(&scope, read_back, decode).await?;
+    let Imported { admission, warning } = history.import(&scope, read_back, decode).await?;
     let reasons = admission.reasons.iter().map(|(reason, example)| format!("{reason} ({example})"));
-    Ok(Json(ImportedView { destination, rejected: admission.rejected, reasons: reasons.collect() }))
+    Ok(Json(ImportedView {
+        destination,
+        rejected: admission.rejected,
+        reasons: reasons.collect(),
+        warning: warning.map(str::to_owned),
+    }))
 }

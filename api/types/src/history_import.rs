@@ -11,4 +11,6 @@ pub struct ImportedView {
     pub rejected: u64,
     /// The reasons for that, with their remedies.
     pub reasons: Vec<String>,
+    /// A remark on samples that are stored.
+    pub warning: Option<String>,
 }

@@ -31,6 +31,7 @@ pub(super) struct Totals {
     pub(super) samples: u64,
     rejected: u64,
     reasons: Vec<String>,
+    pub(super) warning: Option<String>,
     pub(super) oldest: Option<WallTime>,
     pub(super) newest: Option<WallTime>,
 }
@@ -39,7 +40,11 @@ impl Totals {
     pub(super) fn add(&mut self, other: Self) {
         self.samples += other.samples;
         self.rejected += other.rejected;
+        self.warning = self.warning.take().or(other.warning);
         self.reasons.extend(other.reasons);
+        self.reasons.sort();
+        // A reason ends with an example in parentheses, and one example is enough.
+        self.reasons.dedup_by(|one, other| one.split(" (").next() == other.split(" (").next());
         self.reasons.truncate(MAX_REASONS);
         other.oldest.into_iter().chain(other.newest).for_each(|time| self.include(time));
     }
@@ -165,6 +170,7 @@ impl<'a> Destination<'a> {
         totals.samples = totals.samples.saturating_sub(response.rejected);
         totals.rejected = response.rejected;
         totals.reasons = response.reasons;
+        totals.warning = response.warning;
         match totals.rejection() {
             None => self.verified.set(self.verified.get().min(oldest)),
             Some(_) if self.keeps_going => {}

@@ -6,7 +6,7 @@
 //! Invariant: a series has the labels with which the source's own queries show it.
 
 use std::{
-    collections::{BTreeSet, HashMap},
+    collections::{BTreeSet, HashMap, HashSet},
     ops::RangeInclusive,
 };
 
@@ -26,6 +26,9 @@ use super::{
     retry::{Failure, with_retries},
 };
 use crate::{client::Query, error::CliError, output::note, text::now};
+
+/// The first versions of Prometheus with native histograms. Remote read omits them without an error, at least in 2.42.
+const OMITS_HISTOGRAMS: [&str; 5] = ["2.40.", "2.41.", "2.42.", "2.43.", "2.44."];
 
 pub(super) struct Source {
     connection: Connection,
@@ -62,7 +65,7 @@ impl Source {
             Ok(external_labels) => Protocol::RemoteRead { external_labels },
             Err(Failure::Permanent(_)) => {
                 note(
-                    "using the query API, because Prometheus's remote read is not available: stale markers are not copied",
+                    "using the query API, because the source has no usable remote read: stale markers are not copied",
                 );
                 Protocol::Query
             }
@@ -100,6 +103,8 @@ impl Source {
     ) -> Result<Batch, Failure> {
         let names = one_of(NAME, metrics)?;
         let mut all = Batch::default();
+        let mut seen = HashSet::new();
+        let mut merged = None;
         for (position, selector) in self.selectors.iter().enumerate() {
             let mut matchers = selector.clone();
             matchers.push(names.clone());
@@ -115,8 +120,17 @@ impl Source {
                 let is_copied = earlier.iter().any(|selector| selector.iter().all(matches));
                 let is_kept =
                     |name: &str| self.dropped_labels.iter().all(|dropped| dropped != name);
-                (!is_copied).then(|| labels.to_labels().filter(is_kept))
+                let kept = (!is_copied).then(|| labels.to_labels().filter(is_kept))?;
+                if !self.dropped_labels.is_empty() && !seen.insert(kept.clone()) {
+                    merged = Some(kept.clone());
+                }
+                Some(kept)
             });
+            if let Some(labels) = &merged {
+                return Err(Failure::Permanent(self.connection.error(format!(
+                    "has several series that --drop-label would merge into {labels}; select one with --match"
+                ))));
+            }
             if all.size() > MAX_DECODED_BYTES {
                 return Err(Failure::TooLarge(self.connection.error("returned too many samples")));
             }
@@ -188,6 +202,15 @@ async fn probe_remote_read(connection: &Connection) -> Result<Labels, Failure> {
     struct Config {
         yaml: String,
     }
+    #[derive(Deserialize)]
+    struct Build {
+        version: String,
+    }
+    let decode = |body: &[u8]| response::data::<Build>(body);
+    let build = connection.get("status/buildinfo", &Query::new(), decode).await?;
+    if OMITS_HISTOGRAMS.iter().any(|prefix| build.version.starts_with(prefix)) {
+        return Err(Failure::Permanent(connection.error("omits native histograms")));
+    }
     let decode = |body: &[u8]| response::data::<Config>(body);
     let config = connection.get("status/config", &Query::new(), decode).await?;
     let mut document = Document::parse("prometheus.yml", &config.yaml)
@@ -229,7 +252,7 @@ fn relabel(
     batch: &Batch,
     range: &RangeInclusive<i64>,
     into: &mut Batch,
-    change: impl Fn(LabelsRef<'_>) -> Option<Labels>,
+    mut change: impl FnMut(LabelsRef<'_>) -> Option<Labels>,
 ) {
     let mut current = None;
     let mut changed = None;

@@ -3,28 +3,23 @@
 //! Invariant: a sample that retention or the disk limit would delete, or that an external store discards, counts as
 //! rejected.
 
-use std::{sync::Arc, time::Duration};
+mod read_back;
+
+use std::sync::Arc;
 
 use model::WallTime;
-use series::{
-    Admission, AdmissionController, Author, Batch, Datum, Entry, Labels, Limits, Matcher, NAME,
-    Scope,
-};
-use tokio::time::{Instant, sleep};
+use series::{Admission, AdmissionController, Author, Batch, Datum, Entry, Limits, NAME, Scope};
 use wire::{DecodeError, Decoded};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::{
     History, Shared, Unavailable, WriteError, forward::Messages, is_local_metric,
-    settings::RemoteWriteTarget, write::RETRY_INTERVAL,
+    settings::RemoteWriteTarget,
 };
+use read_back::{Presence, Probe};
 
 /// `--since 30d` must work with a retention of 30 days, although the oldest samples expire while they are copied.
 const MAX_GRACE_MS: i64 = 3_600_000;
-/// VictoriaMetrics takes up to about 10 s to show a new series.
-const READ_BACK_TIMEOUT: Duration = Duration::from_secs(20);
-/// A store that deduplicates keeps the last sample of each scrape interval, which is rarely longer than this.
-const READ_BACK_RANGE_MS: i64 = 60_000;
 const STORE_REJECTS: &str = "the external store has rejected samples: if they are too old for it, let its \
     out-of-order window cover them (Thanos Receive: --tsdb.out-of-order.time-window; Prometheus and Mimir: \
     out_of_order_time_window), or import less with --since";
@@ -32,6 +27,8 @@ const STORE_DISCARDS_FLOATS: &str = "the external store accepts samples of this 
     raise its retention (VictoriaMetrics: -retentionPeriod), or import less with --since";
 const STORE_DISCARDS_HISTOGRAMS: &str = "the external store accepts native histograms of this age, but does not \
     return them: check that it supports them and that its retention covers them, or exclude them with --match";
+const STORE_HIDES: &str = "the external store has the samples, but so far returns them only to queries that \
+    also cover newer ones; Thanos Receive needs its next compaction, within a few hours";
 const DISK_FULL: &str = "the history is at its size limit, and would delete its oldest samples: raise \
     history.disk, or free disk space";
 
@@ -44,6 +41,15 @@ pub enum ReadBack {
     Nothing,
 }
 
+/// The outcome of a batch.
+#[derive(Debug)]
+pub struct Imported {
+    /// The counts, and the reasons for rejections.
+    pub admission: Admission,
+    /// A remark for the user on samples that are stored.
+    pub warning: Option<&'static str>,
+}
+
 /// A batch after admission.
 #[derive(Default)]
 struct Admitted {
@@ -53,15 +59,7 @@ struct Admitted {
     oldest_local: Option<i64>,
     external: Messages,
     probes: Vec<Probe>,
-}
-
-/// A sample that the external store must return.
-struct Probe {
-    /// As the store has them.
-    labels: Labels,
-    time: i64,
-    /// The reason to report if it is missing.
-    failure: &'static str,
+    warning: Option<&'static str>,
 }
 
 impl History {
@@ -86,7 +84,7 @@ impl History {
         scope: &Scope,
         read_back: ReadBack,
         decode: impl FnOnce() -> Result<Decoded, DecodeError> + Send + 'static,
-    ) -> Result<Admission, WriteError> {
+    ) -> Result<Imported, WriteError> {
         let shared = &self.0;
         shared.check_capacity().await?;
         let receiver = shared.import_receiver();
@@ -117,14 +115,14 @@ impl History {
         if let Some(receiver) = receiver
             && !Box::pin(self.send_imported(&receiver, &mut admitted)).await?
         {
-            return Ok(admitted.admission);
+            return Ok(Imported { admission: admitted.admission, warning: admitted.warning });
         }
         if let Some(oldest) = admitted.oldest_local {
             self.announce_backlog(WallTime(oldest)).await?;
         }
         shared.propose(admitted.local).await?;
         shared.count(&admitted.admission);
-        Ok(admitted.admission)
+        Ok(Imported { admission: admitted.admission, warning: admitted.warning })
     }
 
     /// Returns false unless the store has all samples. It does not say which it has rejected, so all count as rejected.
@@ -133,7 +131,7 @@ impl History {
         receiver: &Arc<RemoteWriteTarget>,
         admitted: &mut Admitted,
     ) -> Result<bool, Unavailable> {
-        let Admitted { admission, external, probes, .. } = admitted;
+        let Admitted { admission, external, probes, warning, .. } = admitted;
         let mut sent = 0;
         let mut rejection = None;
         for message in external.old.iter().chain(&external.current) {
@@ -145,30 +143,15 @@ impl History {
             return Ok(false);
         }
         for probe in probes {
-            if !self.store_returns(probe).await? {
-                let example = || format!("at {}, {}", WallTime(probe.time), probe.labels);
-                admission.reject(sent, probe.failure, example);
-                return Ok(false);
+            match self.read_back(probe).await? {
+                Presence::Visible => {}
+                Presence::Hidden => *warning = Some(STORE_HIDES),
+                Presence::Missing => {
+                    let example = || format!("at {}, {}", WallTime(probe.time), probe.labels);
+                    admission.reject(sent, probe.failure, example);
+                    return Ok(false);
+                }
             }
-        }
-        Ok(true)
-    }
-
-    async fn store_returns(&self, probe: &Probe) -> Result<bool, Unavailable> {
-        let removed = || Unavailable("history.external has been removed; try again".to_owned());
-        let external = self.external().ok_or_else(removed)?;
-        let matchers: Vec<_> =
-            probe.labels.iter().map(|(name, value)| Matcher::equal(name, value)).collect();
-        // A range excludes its start, so it begins a second before the sample.
-        let query =
-            format!("{}[{}ms]", promql::format_selector(&matchers), READ_BACK_RANGE_MS + 1_000);
-        let end = probe.time + READ_BACK_RANGE_MS;
-        let deadline = Instant::now() + READ_BACK_TIMEOUT;
-        while self.query_store(&external.read, &query, end, READ_BACK_TIMEOUT).await?.is_empty() {
-            if Instant::now() >= deadline {
-                return Ok(false);
-            }
-            sleep(RETRY_INTERVAL).await;
         }
         Ok(true)
     }

@@ -77,7 +77,7 @@ impl ExternalStore {
             let remote_write = free_address()?;
             let arguments = vec![
                 "receive".to_owned(),
-                format!("--label=replica=\"{replica}\""),
+                format!("--label=receive_replica=\"{replica}\""),
                 format!("--grpc-address={grpc}"),
                 format!("--remote-write.address={remote_write}"),
                 format!("--receive.capnproto-address={}", free_address()?),
@@ -92,7 +92,7 @@ impl ExternalStore {
         let mut arguments = vec![
             "query".to_owned(),
             format!("--grpc-address={}", free_address()?),
-            "--query.replica-label=replica".to_owned(),
+            "--query.replica-label=receive_replica".to_owned(),
             // The default skips some samples when it switches to another replica.
             "--deduplication.func=chain".to_owned(),
         ];
@@ -118,6 +118,18 @@ impl ExternalStore {
             _querier: None,
             _balancer: AbortOnDropHandle::new(tokio::spawn(balance(front, backends))),
         })
+    }
+
+    /// Sends a remote write request directly, and retries until it is accepted.
+    ///
+    /// # Errors
+    ///
+    /// Fails if it is not.
+    pub async fn write(&self, body: &[u8]) -> Result<()> {
+        let api = Api::at(&self.write_url);
+        let headers = [("content-type", "application/x-protobuf"), ("content-encoding", "snappy")];
+        let send = async || api.post("", &headers, body.to_vec()).await?.success();
+        crate::eventually("the store accepts samples", START_TIMEOUT, send).await.map(drop)
     }
 
     /// Returns the value of `history.external`.

@@ -166,14 +166,18 @@ async fn an_import_fails_with_the_remedy_unless_every_sample_is_kept() -> Result
     let (_source, theirs) = start_source(3 * DAY).await?;
     let store = Receiver::listen(Ipv4Addr::LOCALHOST.into(), |_| Reply::of(409, "out of bounds"))?;
     let endpoint = json!({"url": store.url});
+    let time = now() - DAY;
+    theirs.write(&body("twins", &[("a", time, 1.0), ("b", time, 2.0)])).await?;
     for (settings, selector, remedy) in [
         (json!({"retention": "2d"}), ALL, "history.retention"),
         (json!({"disk": "1KiB"}), ALL, "history.disk"),
         (json!({"external": {"write": endpoint, "read": endpoint}}), ALL, "out-of-order window"),
         (json!({}), "misspelt", "has no such samples"),
+        (json!({}), "twins", "would merge"),
     ] {
         let node = Node::start(&config(&settings)).await?;
-        fails_with(&import(&node, &theirs.url, &["--match", selector, "--since", "4d"])?, remedy)?;
+        let arguments = ["--match", selector, "--since", "4d", "--drop-label", "id"];
+        fails_with(&import(&node, &theirs.url, &arguments)?, remedy)?;
     }
     Ok(())
 }

@@ -4,11 +4,12 @@
 #
 # Thanos needs these flags:
 #
-#   thanos receive --receive.replication-factor=3       writes continue while one receiver is down
-#                  --tsdb.out-of-order.time-window=1d   accepts queued samples of this age after newer ones
-#   thanos query   --query.replica-label=NAME           the label in which the receivers' --label flags differ
-#                  --deduplication.func=chain           returns every sample after a receiver was down
-#   thanos compact --compact.enable-vertical-compaction merges the blocks of such late samples
+#   thanos receive --receive.replication-factor=3          writes continue while one receiver is down
+#                  --tsdb.out-of-order.time-window=1d      accepts queued samples of this age after newer ones
+#                  --label=receive_replica="POD"           use a name that no series has, because queries remove it
+#   thanos query   --query.replica-label=receive_replica
+#                  --deduplication.func=chain              returns every sample after a receiver was down
+#   thanos compact --compact.enable-vertical-compaction    merges the blocks of out-of-order samples
 config:
   history:
     external:

@@ -57,6 +57,8 @@ async fn round_trip(engine: Engine, selector: &str, failures: &[(&str, &str)]) -
     let Some(store) = ExternalStore::start(engine).await? else { return Ok(()) };
     let (_source, theirs) = start_source(3 * DAY).await?;
     theirs.write(&body("ancient", &[("a", now() - 20 * DAY, 1.0)])).await?;
+    theirs.write(&body("early", &[("a", now() - 6 * DAY, 1.0)])).await?;
+    store.write(&body("first", &[("a", now() - 4 * DAY, 1.0)])).await?;
     let mut external = store.settings();
     external["labels"] = json!({"site": "eu"});
     let node = Node::start(&config(&json!({"external": external}))).await?;
@@ -65,6 +67,12 @@ async fn round_trip(engine: Engine, selector: &str, failures: &[(&str, &str)]) -
 
     let count = imported(&import(&node, &theirs.url, &["--match", selector])?)?;
     has_same_samples(&api(&node), &theirs, selector).await?;
+    // Until its next compaction, Thanos hides what is older than its first sample.
+    let early = import(&node, &theirs.url, &["--match", "early"])?;
+    assert_eq!(imported(&early)?, 1);
+    let has_warned = String::from_utf8_lossy(&early.stderr).contains("next compaction");
+    assert_eq!(has_warned, engine == Engine::Thanos);
+    until(&api(&node), "count_over_time(early[7d])", 1.0).await?;
     for (selector, remedy) in failures {
         fails_with(&import(&node, &theirs.url, &["--match", selector])?, remedy)?;
     }
