@@ -77,7 +77,6 @@ struct Scenario {
 #[derive(Debug, Default)]
 struct Cost {
     peer_bytes: f64,
-    log_entries: f64,
     /// The Raft logs, the state and the local history.
     disk_bytes: f64,
     queue_bytes: f64,
@@ -170,7 +169,6 @@ impl Scenario {
         self.wait_for_scrapes(MEASURED_SCRAPES).await?;
         let mut cost = self.totals().await?;
         cost.peer_bytes -= before.peer_bytes;
-        cost.log_entries -= before.log_entries;
         cost.disk_bytes -= before.disk_bytes;
         let series = series_per_target * TARGETS;
         self.print(&format!("{series} series, {MEASURED_SCRAPES} scrapes: {cost:.0?}"))?;
@@ -182,7 +180,6 @@ impl Scenario {
         for node in &self.cluster.nodes {
             let metrics = node.client().metrics().await?;
             total.peer_bytes += metrics.sum("bellwether_peer_sent_bytes_total", "");
-            total.log_entries += metrics.sum("bellwether_raft_commit_index", "");
             total.local_series += metrics.sum("bellwether_history_series", "");
             let size = |name| size_of_files(&node.data_dir().join(name)) as f64;
             total.disk_bytes += size("raft") + size("history");
