@@ -156,6 +156,7 @@ impl Scenario {
         let leader = leader_of_meta(&self.cluster.nodes[0].client()).await?;
         self.cluster.nodes[leader].kill()?;
         self.reader = api(&self.cluster.nodes[(leader + 1) % 3]);
+        self.wait_for_scrapes(2 * MEASURED_SCRAPES).await?;
         // The node may have died with one scrape of each of its targets.
         self.count_samples("the leader killed", TARGETS).await?;
         self.expect_pages(&["Present firing", STORE_FIRING, STORE_RESOLVED])
