@@ -186,6 +186,8 @@ async fn a_metadata_only_snapshot_cannot_be_installed() {
     let mut source = populated(1).await;
     let (mut machine, starting) =
         Machine::starting(Arc::clone(&source.replica), Applier::start().unwrap());
+    assert!(machine.get_current_snapshot().await.unwrap().is_none(), "nothing may be purged yet");
+    drop(source.replica.write_back().unwrap());
     let described = machine.get_current_snapshot().await.unwrap().unwrap();
     starting.finish();
     let whole = machine.get_current_snapshot().await.unwrap().unwrap();
