@@ -4,6 +4,7 @@
 //! - a reader always finds a sample in the head, in the head being flushed, or in a block;
 //! - no file is read or written under the lock that readers and the writer share.
 
+mod by_id;
 mod changes;
 mod compaction;
 mod deletion;
@@ -32,6 +33,7 @@ use crate::{
     Batch, Block, Datum, Keyframe, Labels, LabelsRef, NAME, admission::UP, codec, frame::Delta,
     head::Head, index::Index,
 };
+pub use by_id::{SeriesIds, SeriesSample};
 use changes::Changes;
 pub use changes::Version;
 pub use compaction::Policy;

@@ -278,6 +278,11 @@ impl Cluster {
 
     /// Compares the replicas byte by byte. The cluster must be idle.
     pub(crate) fn assert_equal(&self) {
+        for (_, shards) in self.net.running() {
+            for group in &shards.groups().all {
+                drop(group.replica.write_back().unwrap());
+            }
+        }
         let machines = self.machines.lock();
         for group in 0..=u64::from(self.shards) {
             let held =
