@@ -25,8 +25,11 @@ fn the_policy_for_aws_allows_each_call_that_the_source_can_make_and_no_other() -
             continue;
         }
         let text = fs::read_to_string(&path)?;
-        let named = text.split("(caller, (").skip(1).filter_map(|rest| rest.split('"').nth(1));
-        called.extend(named.map(str::to_owned));
+        let code = text.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
+        for (start, end) in [("(caller, (", ')'), ("const ACTION: &'static str =", ';')] {
+            let action = |rest: &str| Some(rest.split(end).next()?.split('"').nth(1)?.to_owned());
+            called.extend(code.split(start).skip(1).filter_map(action));
+        }
     }
     // `GetCallerIdentity` needs no permission.
     called.remove("GetCallerIdentity");
