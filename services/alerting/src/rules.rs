@@ -4,6 +4,7 @@
 //! Invariant: the rules that query an external store run beside the others of their group, and never delay them.
 
 mod group;
+mod rejected;
 
 use std::{
     collections::{BTreeMap, BTreeSet},

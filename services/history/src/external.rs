@@ -14,6 +14,7 @@ mod queue;
 mod quotas;
 mod recent;
 mod relay;
+mod reports;
 mod send;
 mod split;
 mod status;
@@ -27,7 +28,6 @@ use tokio::sync::Notify;
 use crate::{External, History, Shared, failover::Route, settings::RemoteWriteTarget};
 pub(crate) use losses::Loss;
 pub use periods::ExternalPeriod;
-pub(crate) use quotas::register;
 pub use split::is_local_metric;
 pub use status::ExternalStatus;
 pub(crate) use watermark::{Watermark, journal_watermark};
@@ -42,6 +42,7 @@ pub(crate) struct State {
     metadata: Mutex<split::KnownMetadata>,
     confirmation: tokio::sync::Mutex<Option<watermark::Confirmation>>,
     observed: Mutex<status::Observed>,
+    peer_reports: Mutex<Vec<reports::Report>>,
 }
 
 impl State {
@@ -56,6 +57,7 @@ impl State {
             metadata: Mutex::default(),
             confirmation: tokio::sync::Mutex::default(),
             observed: Mutex::default(),
+            peer_reports: Mutex::default(),
         }
     }
 }
@@ -86,6 +88,11 @@ impl Shared {
     }
 }
 
+pub(crate) fn register(shared: &Arc<Shared>) {
+    quotas::register(shared);
+    reports::register(shared);
+}
+
 pub(crate) fn start(shared: &Arc<Shared>) {
     let threads = &shared.threads;
     threads.supervise("history-external", Arc::clone(shared), run);
@@ -111,7 +118,8 @@ async fn run(shared: Arc<Shared>) {
             tokio::join!(
                 send::run(&shared, &receiver),
                 watermark::monitor(&shared),
-                quotas::run(&shared)
+                quotas::run(&shared),
+                reports::run(&shared)
             );
         };
         tokio::select! {

@@ -6,7 +6,7 @@ use std::ops::Range;
 
 use anyhow::{Context, Result, ensure};
 use bellwether_tests::{
-    Config, Node, eventually,
+    Cluster, Config, Node, eventually,
     history::{Api, now, same, seconds},
 };
 use rustix::process::Signal;
@@ -209,4 +209,36 @@ async fn with_read_url_a_rule_reads_beyond_the_local_retention() -> Result<()> {
     assert_eq!(rule["alerts"][0]["labels"], json!({"alertname": "Growth"}));
     // The API shows the series of all writers.
     until(&api, "count(orders offset 1w)", 2.0).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_rejected_series_holds_only_its_own_alert_and_every_node_says_so() -> Result<()> {
+    let store = Store::start().await?;
+    let (page, served) = tokio::sync::watch::channel("heat{id=\"a\"} 9\nheat{id=\"b\"} 9\n");
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await?;
+    let targets = json!([{"targets": [listener.local_addr()?]}]);
+    let exporter = axum::Router::new().fallback(move || std::future::ready(*served.borrow()));
+    tokio::spawn(async move { axum::serve(listener, exporter).await });
+    let job = json!({"job_name": "ovens", "scrape_interval": "1s", "static_configs": targets});
+    let history = json!({"external": store.section(), "scrape_configs": [job]});
+    let rules = json!([{"alert": "Hot", "expr": "max_over_time(heat[10s]) > 5"}]);
+    let cluster = Cluster::start(3, &with_rules(&history, &rules)).await?;
+    let api = api(&cluster.nodes[0]);
+    until(&store.api, "count(heat)", 2.0).await?;
+    until(&api, "count(ALERTS)", 2.0).await?;
+
+    *store.rejected_id.lock() = Some("a");
+    page.send("heat{id=\"a\"} 9\nheat{id=\"b\"} 1\n")?;
+    until(&api, "count(ALERTS)", 1.0).await?;
+    wait_for_rule(&api, "Hot", "lastError", "the store rejects").await?;
+    until(&api, "count(ALERTS{id='a'})", 1.0).await?;
+    for node in &cluster.nodes {
+        eventually("the node shows the rejection", WAIT_TIMEOUT, async || {
+            let status = String::from_utf8(node.cli(&["status"])?.stdout)?;
+            ensure!(status.contains("limit exceeded") || status.contains("rejects"), "{status}");
+            Ok(())
+        })
+        .await?;
+    }
+    Ok(())
 }

@@ -19,7 +19,7 @@ use series::Batch;
 use tokio::time::{Instant, sleep};
 use tracing::{debug, warn};
 
-use super::{add_external_labels, independent_batches};
+use super::{add_external_labels, independent_batches, rejected::RejectedInputs};
 use crate::{
     Settings,
     external_store::{Dependencies, Dependency},
@@ -245,7 +245,14 @@ impl<'a> Evaluator<'a> {
             disown_resource(&self.leader.shared.shards, scope, &mut one.labels);
         }
         let count = wanted.len();
+        let rejected =
+            RejectedInputs::of(rule, scope, self.leader.shared.history.rejected_series())
+                .filter(|_| tick.dependencies.contains_key(&rule.origin));
         let mut dispatcher = self.leader.dispatcher.lock();
+        let rejection = rejected.and_then(|inputs| {
+            let firing = stored_rules::still_firing(rule, dispatcher.alerts_of(&rule.origin));
+            inputs.hold(rule, firing, &mut wanted)
+        });
         if is_held {
             wanted
                 .splice(..0, stored_rules::still_firing(rule, dispatcher.alerts_of(&rule.origin)));
@@ -262,7 +269,7 @@ impl<'a> Evaluator<'a> {
                 "new alerts are dropped: a scope may have at most {MAX_ALERTS_PER_SCOPE}"
             )));
         }
-        Ok(())
+        rejection.map(Failure::Query).map_or(Ok(()), Err)
     }
 
     fn record_status(&self, rule: &Rule, failure: Option<Failure>) {

@@ -2,8 +2,9 @@
 //!
 //! Invariant: a trickle of rejections raises no alert, because a permanent alert would hide the next outage.
 
-use std::time::Duration;
+use std::{collections::HashMap, time::Duration};
 
+use series::{Batch, Datum, Labels};
 use tokio::time::Instant;
 use tracing::warn;
 
@@ -11,6 +12,8 @@ use tracing::warn;
 const WINDOW: Duration = Duration::from_secs(120);
 /// The threshold of `PrometheusRemoteStorageFailures` in Prometheus's mixin.
 const MAX_LOST_PERCENT: u64 = 1;
+/// Bounds the report that other nodes poll to a few hundred kilobytes.
+const MAX_REJECTED_SERIES: usize = 1_000;
 
 #[derive(Clone, Copy)]
 pub(crate) enum Loss {
@@ -41,6 +44,8 @@ pub(crate) struct Losses {
     /// The last two windows with losses, so that the alert does not flap when a new one starts.
     previous: Option<Window>,
     current: Option<Window>,
+    /// The time of the last rejection of each series.
+    rejected: HashMap<Labels, Instant>,
 }
 
 struct Window {
@@ -80,6 +85,24 @@ impl Losses {
             window.is_severe = is_severe;
             window.description = format!("samples were dropped: {reason}");
         }
+    }
+
+    /// Remembers the series of a batch of which nothing was stored.
+    pub(crate) fn record_series(&mut self, batch: &Batch) {
+        self.rejected.retain(|_, at| at.elapsed() < WINDOW);
+        for entry in batch.entries() {
+            let labels = entry.labels.to_labels();
+            let has_room =
+                self.rejected.len() < MAX_REJECTED_SERIES || self.rejected.contains_key(&labels);
+            if has_room && matches!(entry.datum, Datum::Float(_) | Datum::Histogram(_)) {
+                self.rejected.insert(labels, Instant::now());
+            }
+        }
+    }
+
+    pub(super) fn rejected_series(&self) -> Vec<Labels> {
+        let recent = self.rejected.iter().filter(|(_, at)| at.elapsed() < WINDOW);
+        recent.map(|(labels, _)| labels.clone()).collect()
     }
 
     /// Describes any recent loss.

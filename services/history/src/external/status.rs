@@ -69,14 +69,22 @@ impl History {
         self.0.report_store_failure(reason);
     }
 
+    pub(super) fn own_store_problems(&self) -> Vec<String> {
+        let failures = self.problems().into_iter().filter_map(Problem::into_store_failure);
+        failures.chain(self.0.external.losses.lock().warning()).collect()
+    }
+
     /// Returns the state of `history.external`, if that is set, or of a `read_url` that fails.
     #[must_use]
     pub fn external_status(&self) -> Option<ExternalStatus> {
         let shared = &self.0;
         let is_configured = shared.current_settings().external.is_some();
-        let mut problems: Vec<_> =
-            self.problems().into_iter().filter_map(Problem::into_store_failure).collect();
-        problems.extend(shared.external.losses.lock().warning());
+        let mut problems = self.own_store_problems();
+        // In an outage, the other nodes would only repeat this node's reason.
+        if problems.is_empty() && shared.external_since().is_some() {
+            let reports = shared.external.peer_reports.lock();
+            problems.extend(reports.iter().flat_map(|report| report.problems.clone()));
+        }
         problems.sort();
         problems.dedup();
         if !is_configured && problems.is_empty() {

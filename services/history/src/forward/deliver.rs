@@ -8,7 +8,7 @@ use std::{
 use model::Backoff;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::{debug, info, warn};
-use wire::remote_write::Message;
+use wire::remote_write::{self, Message, Version};
 
 use super::{Bisection, Messages, SendOutcome, Splits, WriteRequest, messages::CUSTOM_BUCKETS};
 use crate::{
@@ -117,6 +117,15 @@ impl<'a> RemoteWriter<'a> {
             if let Some(lost) = bisection.reject(part, &reason, self.limit(max_splits)) {
                 self.count_sent(entries - lost);
                 self.count_dropped(lost, &reason);
+                // Rules do not miss old or repeated samples, and a conflict does not say which samples were stored.
+                if max_splits.is_none()
+                    && !self.is_resending
+                    && !reason.starts_with("HTTP 409")
+                    && let Some(body) = copy
+                    && let Ok(decoded) = remote_write::decode(Version::V1, &body)
+                {
+                    self.shared.external.losses.lock().record_series(&decoded.batch);
+                }
             }
         }
         has_accepted

@@ -31,6 +31,8 @@ pub(super) struct Store {
     pub(super) api: Api,
     url: String,
     pub(super) fault: Mutex<Option<Fault>>,
+    /// Writes fail if a series has this label `id`.
+    pub(super) rejected_id: Mutex<Option<&'static str>>,
 }
 
 impl Store {
@@ -38,7 +40,13 @@ impl Store {
         let (_node, api) = start(&json!({"late": "9d"})).await?;
         let listener = TcpListener::bind("127.0.0.1:0").await?;
         let url = format!("http://{}", listener.local_addr()?);
-        let store = Arc::new(Self { _node, api, url, fault: Mutex::default() });
+        let store = Arc::new(Self {
+            _node,
+            api,
+            url,
+            fault: Mutex::default(),
+            rejected_id: Mutex::default(),
+        });
         let handle =
             async |State(store): State<Arc<Self>>, method: Method, uri: Uri, body: Bytes| {
                 store.respond(&method, &uri, &body).await.map_err(|_| StatusCode::BAD_GATEWAY)
@@ -66,6 +74,11 @@ impl Store {
         let fault = *self.fault.lock();
         let response = match fault {
             _ if uri.path() == "/api/v1/receive" => {
+                let batch = remote_write::decode(Version::V1, body)?.batch;
+                let rejected = *self.rejected_id.lock();
+                if batch.entries().any(|entry| Some(entry.labels.get("id")) == rejected) {
+                    return Ok((StatusCode::BAD_REQUEST, "series limit exceeded".to_owned()));
+                }
                 self.api.send_samples(with_tenant(body)?).await?
             }
             Some(Fault::Hanging) => std::future::pending().await,
