@@ -114,7 +114,10 @@ async fn run_query(
         context.bounds.lookback = params.lookback()?.unwrap_or(context.bounds.lookback);
         let mut annotations =
             json::Annotations { warnings: context.warnings.clone(), infos: Vec::new() };
-        let data = execute(&params, &context, &mut annotations)?;
+        let mut data = execute(&params, &context, &mut annotations)?;
+        if let Some(stats) = context.take_store_stats().filter(|_| data.ends_with('}')) {
+            data.insert_str(data.len() - 1, &format!(r#","stats":{stats}"#));
+        }
         annotations.warnings.extend(context.store_warnings());
         Ok::<_, PrometheusError>(json::success(data, &annotations))
     });

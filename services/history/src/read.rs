@@ -100,6 +100,11 @@ impl QueryContext<'_> {
         self.remote.iter().flat_map(|remote| remote.warnings.borrow().clone()).collect()
     }
 
+    /// Returns the statistics of the last query, if the caller has asked the store of `read_url` for them.
+    pub fn take_store_stats(&self) -> Option<serde_json::Value> {
+        self.remote.as_ref()?.stats.take()
+    }
+
     /// Returns true if a read has failed with [`Error::Unavailable`] since the last call.
     pub fn take_store_failure(&self) -> bool {
         self.remote.as_ref().is_some_and(|remote| remote.has_failed.take())

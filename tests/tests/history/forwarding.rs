@@ -82,6 +82,8 @@ async fn integration_prometheus_queries_are_forwarded_and_one_rejected_sample_dr
     ))
     .await?;
     until(&ours, "sum(m)", 103.0).await?;
+    let response = ours.get("query", &[("query", "m"), ("stats", "all")]).await?.json();
+    assert_eq!(response["data"]["stats"]["samples"]["totalQueryableSamples"], 3, "{response}");
     assert_eq!(ours.get("label/id/values", &[]).await?.json()["data"], json!(["a", "b", "late"]));
     assert_eq!(
         ours.post_form("query", &[("query", "sum(")]).await?.json()["errorType"],

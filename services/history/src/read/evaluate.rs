@@ -25,6 +25,11 @@ const LONG_RANGE: i64 = 6 * 3_600_000;
 /// The window in which the stores are compared: two scrapes at Prometheus's default interval.
 const COMPARED_WINDOW: i64 = 120_000;
 
+#[derive(serde::Deserialize)]
+struct Statistics {
+    stats: Option<serde_json::Value>,
+}
+
 impl Queryable for QueryContext<'_> {
     fn evaluate(&self, query: &Query, steps: Steps, limits: &QueryLimits) -> Result<QueryResult> {
         if let Some(remote) = &self.remote
@@ -158,6 +163,11 @@ impl Remote<'_> {
         }
         let times = times.into_iter().map(|(name, time)| (name, seconds(time)));
         let reply = self.request(route, &Vec::from_iter(times.chain([("query", expr)])), limits)?;
+        if self.purpose == Purpose::Browse
+            && self.parameters.iter().any(|(name, _)| name == "stats")
+        {
+            self.stats.set(response::data::<Statistics>(&reply.body).map_err(undecodable)?.stats);
+        }
         let mut value = response::value(&reply.body).map_err(undecodable)?;
         if let QueryValue::Vector(all) | QueryValue::Matrix(all) = &mut value {
             all.iter_mut().for_each(|series| series.labels = labels.restore(&series.labels));

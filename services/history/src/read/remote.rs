@@ -73,6 +73,7 @@ pub(crate) struct Remote<'a> {
     pub(super) deadline: Option<Instant>,
     pub(super) warnings: RefCell<BTreeSet<String>>,
     pub(super) has_failed: Cell<bool>,
+    pub(super) stats: Cell<Option<serde_json::Value>>,
     pub(crate) local_slot: RefCell<Option<Permit>>,
     slots: RefCell<Vec<Permit>>,
     /// Fails the remaining requests at once, instead of letting each time out.
@@ -97,6 +98,7 @@ impl<'a> Remote<'a> {
             deadline: None,
             warnings: RefCell::default(),
             has_failed: Cell::default(),
+            stats: Cell::default(),
             local_slot: RefCell::default(),
             slots: RefCell::default(),
             outage: OnceCell::new(),
