@@ -88,11 +88,33 @@ impl Source {
             let names: Vec<_> = names.into_iter().flatten().collect();
             // A Thanos that has lost its stores lists nothing, and reports the failure only for a query.
             if names.is_empty() && matches!(self.protocol, Protocol::Query) {
+                self.check_stores().await?;
                 self.query(&[Matcher::equal(NAME, "up")], &(*range.end()..=*range.end())).await?;
             }
             Ok(names)
         })
         .await
+    }
+
+    /// Thanos leaves out a store that fails its health check, and still calls the result complete.
+    async fn check_stores(&self) -> Result<(), Failure> {
+        #[derive(Deserialize)]
+        #[serde(rename_all = "camelCase")]
+        struct Store {
+            name: String,
+            last_error: Option<String>,
+        }
+        let decode = |body: &[u8]| response::data::<HashMap<String, Vec<Store>>>(body);
+        // Other servers do not have this route.
+        let stores = self.connection.get("stores", &Query::new(), decode).await.unwrap_or_default();
+        for Store { name, last_error } in stores.into_values().flatten() {
+            if let Some(error) = last_error {
+                return Err(Failure::Permanent(self.connection.error(format!(
+                    "cannot reach its store {name} ({error}); repair or remove that, and run the import again"
+                ))));
+            }
+        }
+        Ok(())
     }
 
     /// Returns each selected sample of these metrics once.
@@ -101,6 +123,9 @@ impl Source {
         metrics: &[String],
         range: &RangeInclusive<i64>,
     ) -> Result<Batch, Failure> {
+        if matches!(self.protocol, Protocol::Query) {
+            self.check_stores().await?;
+        }
         let names = one_of(NAME, metrics)?;
         let mut all = Batch::default();
         let mut seen = HashSet::new();

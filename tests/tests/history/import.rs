@@ -108,6 +108,24 @@ async fn weeks_old_samples_reach_three_nodes_beside_live_ones() -> Result<()> {
     Ok(())
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_querier_that_has_lost_a_store_is_not_imported() -> Result<()> {
+    let respond = async |Path(path): Path<String>| {
+        let data = match path.as_str() {
+            "stores" => json!({"store": [{"name": "archive:10901", "lastError": "refused"}]}),
+            "query" => json!({"resultType": "matrix", "result": []}),
+            _ => json!(["up", "orders"]),
+        };
+        json!({"status": "success", "data": data}).to_string()
+    };
+    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
+    let url = format!("http://{}", listener.local_addr()?);
+    let router = Router::new().route("/api/v1/{*path}", get(respond));
+    tokio::spawn(async move { axum::serve(listener, router).await });
+    let (node, _) = start(&json!({})).await?;
+    fails_with(&import(&node, &url, &[])?, "cannot reach its store archive:10901")
+}
+
 /// Starts a proxy that needs a token, and returns at most five samples. Of the responses with samples, the second is
 /// a 503, the fourth is partial, and the twentieth ends the import.
 async fn start_unreliable_proxy(source: Api) -> Result<String> {
