@@ -13,6 +13,7 @@ const TARGETS: &[(&str, Property)] = &[
     ("agent_proxy", link::fuzzing::proxy),
     ("agent_spool", agent::fuzzing::segment),
     ("agent_token", link::fuzzing::token),
+    ("cloud_xml", cloud::xml::fuzz),
     ("config", config),
     ("cron", model::fuzzing::cron),
     ("cursor", model::fuzzing::cursor),

@@ -9,6 +9,7 @@ pub mod declared;
 pub mod json;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
+pub mod xml;
 
 mod call_error;
 mod calls;

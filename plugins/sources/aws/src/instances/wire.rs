@@ -2,10 +2,11 @@
 
 use std::mem::take;
 
-use cloud::CallError;
+use cloud::{
+    CallError,
+    xml::{Content, Item},
+};
 use model::WallTime;
-
-use crate::xml::{Content, Item};
 
 #[derive(Default)]
 pub(super) struct Instance {
