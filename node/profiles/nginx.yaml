@@ -1,0 +1,66 @@
+# nginx-prometheus-exporter, which reads ngx_http_stub_status_module. That module reports no status codes or latencies.
+name: nginx
+title: nginx
+match: [nginx_up]
+limits:
+  dropped_percent: 1
+  # A fifth of the default worker_connections, 512.
+  slow_clients: 100
+resources:
+  - kind: server
+    type: LOAD_BALANCER
+    discover: nginx_up
+    name: "nginx {{ $labels.instance }}"
+    metrics:
+      requests_per_sec: rate(nginx_http_requests_total[3m])
+      connections: nginx_connections_active
+      dropped_percent: 100 - 100 * rate(nginx_connections_handled[3m]) / rate(nginx_connections_accepted[3m])
+    rules:
+      - name: down
+        expr: nginx_up
+        critical: "== 0"
+        for: 30s
+        reason: nginx does not respond to its exporter
+        remedy: Check that nginx runs, read its error log, and request the exporter's --nginx.scrape-uri.
+      - name: dropped
+        metric: dropped_percent
+        critical: "> $dropped_percent"
+        for: 3m
+        reason: 'nginx drops connections, {{ $value | printf "%.0f" }}% of the new ones'
+        remedy: Raise worker_connections and worker_rlimit_nofile, and look for a slow upstream that keeps them open.
+      # A header usually arrives in one packet, so even on a busy server few of the connections are in this state.
+      - name: slow-clients
+        expr: nginx_connections_reading * (nginx_connections_reading > bool nginx_connections_active / 2)
+        warning: "> $slow_clients"
+        for: 3m
+        reason: "{{ $value }} clients have not finished sending their request headers"
+        remedy: Find their addresses with `ss -tn`, and block them or lower client_header_timeout.
+dashboard:
+  title: nginx
+  variables:
+    - { name: instance, kind: query, query: 'label_values(nginx_up, instance)' }
+  panels:
+    - title: Requests per second
+      kind: line
+      queries:
+        - expr: rate(nginx_http_requests_total{instance="$instance"}[$__rate_interval])
+          legend: requests
+    - title: New connections per second
+      kind: line
+      queries:
+        - expr: rate(nginx_connections_accepted{instance="$instance"}[$__rate_interval])
+          legend: accepted
+        - expr: rate(nginx_connections_handled{instance="$instance"}[$__rate_interval])
+          legend: handled
+    - title: Busy connections
+      kind: line
+      queries:
+        - expr: nginx_connections_reading{instance="$instance"}
+          legend: reading a request
+        - expr: nginx_connections_writing{instance="$instance"}
+          legend: responding
+    - title: Idle connections
+      kind: line
+      queries:
+        - expr: nginx_connections_waiting{instance="$instance"}
+          legend: idle

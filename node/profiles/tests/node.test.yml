@@ -1,0 +1,145 @@
+profile_files: [../node.yaml]
+evaluation_interval: 1m
+tests:
+  - name: ordinary conditions are healthy, and a failed collector is not
+    interval: 1m
+    input_series:
+      - { series: 'node_exporter_build_info{job="j", instance="a"}', values: 1x60 }
+      - { series: 'node_cpu_seconds_total{job="j", instance="a", mode="idle"}', values: 0+30x60 }
+      - { series: 'node_memory_MemAvailable_bytes{job="j", instance="a"}', values: 2x20 stale }
+      - { series: 'node_memory_MemTotal_bytes{job="j", instance="a"}', values: 100x60 }
+      - series: 'node_filesystem_avail_bytes{job="j", instance="a", device="sda", fstype="ext4", mountpoint="/"}'
+        values: 50x60
+      - series: 'node_filesystem_size_bytes{job="j", instance="a", device="sda", fstype="ext4", mountpoint="/"}'
+        values: 100x60
+      - { series: 'node_zfs_arc_size{job="j", instance="a"}', values: 58x60 }
+      - { series: 'node_zfs_arc_c_min{job="j", instance="a"}', values: 10x60 }
+      - series: 'node_filesystem_readonly{job="j", instance="a", device="sda", fstype="ext4", mountpoint="/"}'
+        values: 0x60
+      - series: 'node_filesystem_readonly{job="j", instance="a", device="sda", fstype="ext4", mountpoint="/nix/store"}'
+        values: 1x60
+      - { series: 'node_filesystem_readonly{job="j", instance="a", fstype="btrfs", mountpoint="/usr"}', values: 1x60 }
+      - series: 'node_filesystem_avail_bytes{job="j", instance="a", fstype="btrfs", mountpoint="/usr"}'
+        values: 0x60
+      - series: 'node_filesystem_size_bytes{job="j", instance="a", fstype="btrfs", mountpoint="/usr"}'
+        values: 100x60
+      - series: 'node_filesystem_device_error{job="j", instance="a", device_error="permission denied"}'
+        values: 1x60
+      - { series: 'node_network_carrier{job="j", instance="a", device="eno2"}', values: 0x60 }
+      - { series: 'node_network_carrier_up_changes_total{job="j", instance="a", device="eno2"}', values: 0x60 }
+      - { series: 'node_vmstat_oom_kill{job="j", instance="a"}', values: 3x60 }
+      - { series: 'node_time_seconds{job="j", instance="a"}', values: 1+60x60 }
+    profile_test:
+      - eval_time: 20m
+        exp_resources:
+          - name: "a"
+            status: HEALTHY
+            metrics: { cpu_usage_percent: 50, memory_usage_percent: 50, disk_usage_percent: 50 }
+      - eval_time: 30m
+        exp_resources:
+          - { name: "a", status: UNKNOWN }
+  - name: storage faults name their device
+    interval: 1m
+    input_series:
+      - { series: 'node_exporter_build_info{job="j", instance="a"}', values: 1x60 }
+      - { series: 'node_cpu_seconds_total{job="j", instance="a", mode="idle"}', values: 0+30x60 }
+      - { series: 'node_memory_MemAvailable_bytes{job="j", instance="a"}', values: 50x60 }
+      - { series: 'node_memory_MemTotal_bytes{job="j", instance="a"}', values: 100x60 }
+      - series: 'node_filesystem_avail_bytes{job="j", instance="a", device="sda", fstype="ext4", mountpoint="/"}'
+        values: 10x4 1x4 50x50
+      - series: 'node_filesystem_size_bytes{job="j", instance="a", device="sda", fstype="ext4", mountpoint="/"}'
+        values: 100x60
+      - series: 'node_filesystem_files_free{job="j", instance="a", device="sda", fstype="ext4", mountpoint="/"}'
+        values: 50x9 0x4 50x45
+      - series: 'node_filesystem_files{job="j", instance="a", device="sda", fstype="ext4", mountpoint="/"}'
+        values: 100x60
+      - series: 'node_filesystem_readonly{job="j", instance="a", device="sda", fstype="ext4", mountpoint="/"}'
+        values: 0x14 1x4 0x40
+      - { series: 'node_md_disks_required{job="j", instance="a", device="md0"}', values: 2x60 }
+      - { series: 'node_md_disks{job="j", instance="a", device="md0", state="active"}', values: 2x19 1x4 2x35 }
+      - { series: 'node_zfs_zpool_state{job="j", instance="a", zpool="tank", state="degraded"}', values: 0x24 1x4 0x30 }
+      - series: 'node_filesystem_device_error{job="j", instance="a", mountpoint="/nfs", device_error="mountpoint
+          timeout"}'
+        values: _x30 1x9
+    profile_test:
+      - eval_time: 4m
+        exp_resources:
+          - { name: "a", status: WARNING, reason: "/ is 90% full" }
+      - eval_time: 9m
+        exp_resources:
+          - { name: "a", status: CRITICAL, reason: "/ is 99% full" }
+      - eval_time: 14m
+        exp_resources:
+          - { name: "a", status: CRITICAL, reason: "100% of its inodes" }
+      - eval_time: 19m
+        exp_resources:
+          - { name: "a", status: CRITICAL, reason: "/ is read-only" }
+      - eval_time: 24m
+        exp_resources:
+          - { name: "a", status: CRITICAL, reason: "md0 is missing 1 of its disks" }
+      - eval_time: 29m
+        exp_resources:
+          - { name: "a", status: CRITICAL, reason: "tank is degraded" }
+      - eval_time: 39m
+        exp_resources:
+          - { name: "a", status: WARNING, reason: "/nfs cannot be read" }
+  - name: only lasting load is a fault
+    interval: 1m
+    input_series:
+      - { series: 'node_exporter_build_info{job="j", instance="a"}', values: 1x60 }
+      - { series: 'node_cpu_seconds_total{job="j", instance="a", mode="idle"}', values: 0+3x20 90+30x39 }
+      - { series: 'node_memory_MemAvailable_bytes{job="j", instance="a"}', values: 50x24 1x9 50x25 }
+      - { series: 'node_memory_MemTotal_bytes{job="j", instance="a"}', values: 100x60 }
+      - series: 'node_filesystem_avail_bytes{job="j", instance="a", device="sda", fstype="ext4", mountpoint="/"}'
+        values: 50x60
+      - series: 'node_filesystem_size_bytes{job="j", instance="a", device="sda", fstype="ext4", mountpoint="/"}'
+        values: 100x60
+      - { series: 'node_pressure_io_stalled_seconds_total{job="j", instance="a"}', values: 0x35 30+30x24 }
+    profile_test:
+      - eval_time: 10m
+        exp_resources:
+          - { name: "a", status: HEALTHY }
+      - eval_time: 20m
+        exp_resources:
+          - { name: "a", status: WARNING, reason: "95% busy" }
+      - eval_time: 34m
+        exp_resources:
+          - { name: "a", status: CRITICAL, reason: "99% of the memory" }
+      - eval_time: 55m
+        exp_resources:
+          - { name: "a", status: WARNING, reason: "I/O 50% of the time" }
+  - name: network and system faults
+    interval: 1m
+    input_series:
+      - { series: 'node_exporter_build_info{job="j", instance="a"}', values: 1x60 }
+      - { series: 'node_cpu_seconds_total{job="j", instance="a", mode="idle"}', values: 0+30x60 }
+      - { series: 'node_memory_MemAvailable_bytes{job="j", instance="a"}', values: 50x60 }
+      - { series: 'node_memory_MemTotal_bytes{job="j", instance="a"}', values: 100x60 }
+      - series: 'node_filesystem_avail_bytes{job="j", instance="a", device="sda", fstype="ext4", mountpoint="/"}'
+        values: 50x60
+      - series: 'node_filesystem_size_bytes{job="j", instance="a", device="sda", fstype="ext4", mountpoint="/"}'
+        values: 100x60
+      - { series: 'node_network_carrier{job="j", instance="a", device="eno1"}', values: 0x4 1x55 }
+      - { series: 'node_network_carrier_up_changes_total{job="j", instance="a", device="eno1"}', values: 1x60 }
+      - { series: 'node_nf_conntrack_entries{job="j", instance="a"}', values: 0x4 99x4 0x50 }
+      - { series: 'node_nf_conntrack_entries_limit{job="j", instance="a"}', values: 100x60 }
+      - series: 'node_systemd_unit_state{job="j", instance="a", name="backup.service", state="failed"}'
+        values: 0x9 1x9 0x40
+      - { series: 'node_vmstat_oom_kill{job="j", instance="a"}', values: 0x19 1x40 }
+      - { series: 'node_time_seconds{job="j", instance="a"}', values: 0+60x29 1830+60x30 }
+    profile_test:
+      - eval_time: 4m
+        exp_resources:
+          - { name: "a", status: WARNING, reason: "eno1 has lost its link" }
+      - eval_time: 9m
+        exp_resources:
+          - { name: "a", status: WARNING, reason: "table is 99% full" }
+      - eval_time: 19m
+        exp_resources:
+          - { name: "a", status: WARNING, reason: "backup.service has failed" }
+      - eval_time: 25m
+        exp_resources:
+          - { name: "a", status: WARNING, reason: "killed a process" }
+      - eval_time: 55m
+        exp_resources:
+          - { name: "a", status: WARNING, reason: "clock is 30 s off" }

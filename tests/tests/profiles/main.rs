@@ -1,0 +1,5 @@
+//! The shipped profiles against real servers: no page while healthy or under load, and one page for each fault.
+
+mod monitor;
+mod scenario;
+mod servers;
