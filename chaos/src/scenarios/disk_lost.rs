@@ -44,6 +44,7 @@ pub(super) async fn replace(testbed: &mut Testbed, n: usize) -> Result<()> {
     let downtime = testbed.random().random_range(0..2_000);
     testbed.run(Duration::from_millis(downtime)).await?;
     testbed.change_member(n, Change::Remove).await?;
+    testbed.change_member(n, Change::Allow).await?;
     testbed.start_at(n).await?;
     testbed.wait_until_formed().await?;
     let after = testbed.id_of(n).await?;

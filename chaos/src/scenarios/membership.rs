@@ -79,6 +79,7 @@ async fn leave(testbed: &mut Testbed) -> Result<usize> {
     testbed.record_fault(format!("kill -9 of {}, which leaves", name(leaves)));
     testbed.kill_at(leaves)?;
     testbed.change_member(leaves, Change::Remove).await?;
+    testbed.change_member(leaves, Change::Allow).await?;
     testbed.lose_disk(leaves)?;
     Ok(leaves)
 }

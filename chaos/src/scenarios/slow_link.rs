@@ -100,6 +100,7 @@ async fn catch_up(testbed: &mut Testbed, n: usize) -> Result<()> {
     })
     .await?;
     testbed.change_member(n, Change::Remove).await?;
+    testbed.change_member(n, Change::Allow).await?;
     // Wait for leader balancing to finish, because its transfers would look like elections.
     until(testbed, n, LEADER_TIMEOUT_MS, |cluster_status| {
         let gone = groups(cluster_status).all(|(_, group)| !votes(group, &lost.into()));

@@ -201,6 +201,8 @@ pub enum Change {
     Resume,
     /// Removes the node permanently.
     Remove,
+    /// Lets a removed node join again.
+    Allow,
 }
 
 impl Change {
@@ -209,12 +211,13 @@ impl Change {
             Self::Drain => "/drain",
             Self::Resume => "/resume",
             Self::Remove => "",
+            Self::Allow => "/allow",
         }
     }
 
     fn method(self) -> harness::Method {
         match self {
-            Self::Drain | Self::Resume => harness::Method::POST,
+            Self::Drain | Self::Resume | Self::Allow => harness::Method::POST,
             Self::Remove => harness::Method::DELETE,
         }
     }
