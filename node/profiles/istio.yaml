@@ -39,9 +39,9 @@ resources:
   # Services, not workloads: if no pod is ready, the callers still report the service, but the workload is "unknown".
   # Both ends report a request, so the expressions keep `reporter` apart, and the higher value counts.
   - kind: service
-    by: [destination_service_namespace, destination_service_name]
+    by: [job, destination_service_namespace, destination_service_name]
     discover: >-
-      group by (destination_service_namespace, destination_service_name)
+      group by (job, destination_service_namespace, destination_service_name)
       (istio_requests_total{destination_service_namespace!="unknown",
       destination_service_name!~"unknown|BlackHoleCluster|.*PassthroughCluster.*"})
     name: "{{ $labels.destination_service_namespace }}/{{ $labels.destination_service_name }}"
@@ -49,29 +49,30 @@ resources:
     traces: "{{ $labels.destination_service_name }}.{{ $labels.destination_service_namespace }}"
     calls:
       expr: >-
-        sum by (source_workload_namespace, source_canonical_service, destination_service_namespace,
+        sum by (job, source_workload_namespace, source_canonical_service, destination_service_namespace,
         destination_service_name) (rate(istio_requests_total[5m]))
-      from: [source_workload_namespace, source_canonical_service]
-      to: [destination_service_namespace, destination_service_name]
+      from: [job, source_workload_namespace, source_canonical_service]
+      to: [job, destination_service_namespace, destination_service_name]
     metrics:
       requests_per_sec: >-
-        sum by (destination_service_namespace, destination_service_name, reporter) (rate(istio_requests_total[3m]))
+        sum by (job, destination_service_namespace, destination_service_name, reporter) (rate(istio_requests_total[3m]))
       # gRPC fails with HTTP status 200. These are the gRPC codes that blame the server.
       errors_percent: >-
-        100 * sum by (destination_service_namespace, destination_service_name, reporter)
+        100 * sum by (job, destination_service_namespace, destination_service_name, reporter)
         (rate(istio_requests_total{response_code=~"5.."}[3m])
         or rate(istio_requests_total{grpc_response_status=~"2|4|12|13|14|15"}[3m]) or 0 * istio_requests_total)
-        / sum by (destination_service_namespace, destination_service_name, reporter) (rate(istio_requests_total[3m]))
+        / sum by (job, destination_service_namespace, destination_service_name, reporter)
+        (rate(istio_requests_total[3m]))
       latency_p95_ms: >-
-        histogram_quantile(0.95, sum by (destination_service_namespace, destination_service_name, reporter, le)
+        histogram_quantile(0.95, sum by (job, destination_service_namespace, destination_service_name, reporter, le)
         (rate(istio_request_duration_milliseconds_bucket[3m])))
     rules:
       # Envoy's response flag UH means "no healthy upstream".
       - name: no-endpoints
         expr: >-
-          100 * (sum by (destination_service_namespace, destination_service_name, reporter)
+          100 * (sum by (job, destination_service_namespace, destination_service_name, reporter)
           (increase(istio_requests_total{response_flags=~".*UH.*"}[3m])) >= 5)
-          / sum by (destination_service_namespace, destination_service_name, reporter)
+          / sum by (job, destination_service_namespace, destination_service_name, reporter)
           (increase(istio_requests_total[3m]))
         critical: "> $errors_percent"
         for: 2m
@@ -81,10 +82,10 @@ resources:
       # A few errors are a large share of a quiet service's requests.
       - name: outage
         expr: &errors >-
-          100 * (sum by (destination_service_namespace, destination_service_name, reporter)
+          100 * (sum by (job, destination_service_namespace, destination_service_name, reporter)
           (increase(istio_requests_total{response_code=~"5.."}[3m])
           or increase(istio_requests_total{grpc_response_status=~"2|4|12|13|14|15"}[3m])) >= 5)
-          / sum by (destination_service_namespace, destination_service_name, reporter)
+          / sum by (job, destination_service_namespace, destination_service_name, reporter)
           (increase(istio_requests_total[3m]))
         critical: "> $errors_critical_percent"
         for: 2m
@@ -102,9 +103,9 @@ resources:
       # The duration of a WebSocket or gRPC stream is no latency. The percentile needs 20 requests.
       - name: latency
         expr: >-
-          histogram_quantile(0.95, sum by (destination_service_namespace, destination_service_name, reporter, le)
+          histogram_quantile(0.95, sum by (job, destination_service_namespace, destination_service_name, reporter, le)
           (rate(istio_request_duration_milliseconds_bucket{request_protocol="http", response_code!="101"}[3m])))
-          and sum by (destination_service_namespace, destination_service_name, reporter)
+          and sum by (job, destination_service_namespace, destination_service_name, reporter)
           (increase(istio_requests_total{request_protocol="http"}[3m])) >= 20
         warning: "> $latency_ms"
         for: 10m
@@ -114,6 +115,7 @@ resources:
 dashboard:
   title: Istio
   variables:
+    - { name: job, kind: query, query: 'label_values(istio_requests_total, job)' }
     - name: destination_service_namespace
       kind: query
       query: label_values(istio_requests_total, destination_service_namespace)
@@ -128,7 +130,7 @@ dashboard:
       queries:
         - expr: >-
             max without (reporter) (sum by (reporter, response_code, grpc_response_status)
-            (rate(istio_requests_total{destination_service_namespace="$destination_service_namespace",
+            (rate(istio_requests_total{job="$job", destination_service_namespace="$destination_service_namespace",
             destination_service_name="$destination_service_name"}[$__rate_interval])))
           legend: "{{response_code}} {{grpc_response_status}}"
     - title: Response time, 95th percentile
@@ -136,8 +138,7 @@ dashboard:
       unit: ms
       queries:
         - expr: >-
-            histogram_quantile(0.95, sum by (le, reporter)
-            (rate(istio_request_duration_milliseconds_bucket{
+            histogram_quantile(0.95, sum by (le, reporter) (rate(istio_request_duration_milliseconds_bucket{job="$job",
             destination_service_namespace="$destination_service_namespace",
             destination_service_name="$destination_service_name"}[$__rate_interval])))
           legend: "at the {{reporter}}"
@@ -145,15 +146,15 @@ dashboard:
       kind: line
       queries:
         - expr: >-
-            max without (reporter) (sum by (reporter, source_workload)
-            (rate(istio_requests_total{destination_service_namespace="$destination_service_namespace",
+            max without (reporter) (sum by (reporter, source_workload) (rate(istio_requests_total{job="$job",
+            destination_service_namespace="$destination_service_namespace",
             destination_service_name="$destination_service_name"}[$__rate_interval])))
           legend: "{{source_workload}}"
     - title: Envoy's response flags per second
       kind: line
       queries:
         - expr: >-
-            sum by (reporter, response_flags)
-            (rate(istio_requests_total{destination_service_namespace="$destination_service_namespace",
+            sum by (reporter, response_flags) (rate(istio_requests_total{job="$job",
+            destination_service_namespace="$destination_service_namespace",
             destination_service_name="$destination_service_name", response_flags!="-"}[$__rate_interval]))
           legend: "{{response_flags}} at the {{reporter}}"

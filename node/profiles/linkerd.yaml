@@ -107,20 +107,21 @@ resources:
 dashboard:
   title: Linkerd
   variables:
+    - { name: job, kind: query, query: 'label_values(proxy_build_info, job)' }
     - { name: namespace, kind: query, query: 'label_values(proxy_build_info, namespace)' }
   panels:
     - title: Requests per second
       kind: line
       queries:
         - expr: >-
-            sum by (deployment, statefulset, daemonset) (rate(response_total{namespace="$namespace",
+            sum by (deployment, statefulset, daemonset) (rate(response_total{job="$job", namespace="$namespace",
             direction="inbound", route_name!="probe", target_addr!~".*:4191"}[$__rate_interval]))
           legend: "{{deployment}}{{statefulset}}{{daemonset}}"
     - title: Failures per second
       kind: line
       queries:
         - expr: >-
-            sum by (deployment, statefulset, daemonset) (rate(response_total{namespace="$namespace",
+            sum by (deployment, statefulset, daemonset) (rate(response_total{job="$job", namespace="$namespace",
             direction="inbound", route_name!="probe", target_addr!~".*:4191",
             classification="failure"}[$__rate_interval]))
           legend: "{{deployment}}{{statefulset}}{{daemonset}}"
@@ -130,13 +131,13 @@ dashboard:
       queries:
         - expr: >-
             histogram_quantile(0.95, sum by (le, deployment, statefulset, daemonset)
-            (rate(response_latency_ms_bucket{namespace="$namespace", direction="inbound", route_name!="probe",
-            target_addr!~".*:4191"}[$__rate_interval])))
+            (rate(response_latency_ms_bucket{job="$job", namespace="$namespace", direction="inbound",
+            route_name!="probe", target_addr!~".*:4191"}[$__rate_interval])))
           legend: "{{deployment}}{{statefulset}}{{daemonset}}"
     - title: Undelivered outbound requests per second
       kind: line
       queries:
         - expr: >-
-            sum by (deployment, statefulset, daemonset, error)
-            (rate(outbound_http_errors_total{namespace="$namespace"}[$__rate_interval]))
+            sum by (deployment, statefulset, daemonset, error) (rate(outbound_http_errors_total{job="$job",
+            namespace="$namespace"}[$__rate_interval]))
           legend: "{{deployment}}{{statefulset}}{{daemonset}}: {{error}}"

@@ -69,7 +69,8 @@ resources:
       # A few slow requests are a disk that wakes up.
       - name: disk-latency
         expr: >-
-          1000 * (rate(windows_logical_disk_read_seconds_total[3m]) + rate(windows_logical_disk_write_seconds_total[3m]))
+          1000 * (rate(windows_logical_disk_read_seconds_total[3m])
+          + rate(windows_logical_disk_write_seconds_total[3m]))
           / (rate(windows_logical_disk_reads_total[3m]) + rate(windows_logical_disk_writes_total[3m]) > 1)
         warning: "> $disk_latency_ms"
         for: 10m

@@ -22,7 +22,7 @@ tests:
       - eval_time: 10m
         exp_resources:
           - { name: "shop/cart", status: HEALTHY, metrics: { requests_per_sec: 10, errors_percent: 0 } }
-          - { name: "shop/web", status: HEALTHY, calls: ["istio:service:shop:cart"] }
+          - { name: "shop/web", status: HEALTHY, calls: ["istio:service:j:shop:cart"] }
           - { name: "shop/BlackHoleCluster", status: ABSENT }
   - name: gRPC errors, and a service without endpoints
     interval: 1m
