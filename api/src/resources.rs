@@ -1,11 +1,12 @@
 //! Endpoints to list, read, declare and delete resources, and to push observations.
 
-mod admission;
+pub(crate) mod admission;
 mod declaration;
 mod declare;
 mod declare_many;
 pub(crate) mod details;
 pub(crate) mod editor;
+pub(crate) mod infrastructure_id;
 mod list;
 mod metrics;
 mod observation;
@@ -20,7 +21,7 @@ mod read;
 mod remove;
 mod round_trip;
 mod series;
-mod short_name;
+pub(crate) mod short_name;
 mod write;
 
 pub(crate) use declare::*;
@@ -78,6 +79,7 @@ pub(crate) fn routes(routes: &mut Routes) {
     routes.add(Standard, DRAFT_CHECK, routes!(editor::guess::guess_check));
     routes.add(Standard, DRAFT_CHECK, routes!(editor::export::validate_check));
     routes.add(Standard, TEST_CHECK, routes!(editor::test_run::test_check));
+    routes.add(Standard, TEST_CHECK, routes!(editor::exporter::recognize_exporter));
     routes.add(Standard, GET_RESOURCE_POLICY, routes!(get_resource_policy));
     routes.add(Standard, GET_RESOURCE_DETAILS, routes!(get_resource_details));
     routes.add(Standard, LIST_PORTS, routes!(list_ports));

@@ -229,7 +229,7 @@ pub(crate) async fn get_uptime_report(
 /// Returns the uptime and health timeline of one resource.
 #[utoipa::path(
     get, path = "/api/v1/uptime/{id}/timeline", tag = "uptime", operation_id = "getUptimeTimeline",
-    params(("id" = String, Path, description = "Resource id", max_length = 200, pattern = "^[A-Za-z0-9._:@-]{1,200}$"), Terms),
+    params(("id" = String, Path, description = "Resource id, or its `infrastructure_id`", max_length = 200, pattern = "^[A-Za-z0-9._:@-]{1,200}$"), Terms),
     responses(
         (status = 200, description = "The timeline", body = TimelineView),
         (status = 422, description = "The period is outside the retention, or the time zone is invalid", body = ProblemView, content_type = "application/problem+json"),
@@ -240,6 +240,8 @@ pub(crate) async fn get_uptime_timeline(
     ResourcePath(id): ResourcePath,
     query: Query,
 ) -> Result<Response, ApiError> {
+    let has_own_check = |row: &model::Resource| row.spec.check.feed().is_none();
+    let id = crate::resources::infrastructure_id::resolve(&api, id, has_own_check).await?;
     let (stamp, found) = timeline(&api, &id, query).await?;
     Ok((stamp, Json(found)).into_response())
 }

@@ -2,7 +2,7 @@
 
 mod args;
 mod format;
-mod start;
+pub(crate) mod start;
 
 use api_types::actions::{ActionListView, ActionRunListView, ActionRunView};
 pub use args::ActionsCommand;

@@ -6,8 +6,8 @@ use uuid::Uuid;
 
 use crate::{
     Generation, Health, HealthStatus, Incarnation, Labels, Metrics, Offset, ResourceId,
-    ResourceSpec, ResourceType, Revision, Sequence, ShardId, Term, WallTime, health::Input,
-    schema_evolution,
+    ResourceSpec, ResourceType, Revision, Sequence, ShardId, Term, WallTime,
+    change::ResourceChange, health::Input, schema_evolution,
 };
 
 /// The type of an event.
@@ -19,7 +19,7 @@ pub enum EventKind {
     StatusUpdated,
     /// It was removed; always the last event of its incarnation.
     Removed,
-    /// Its declaration changed.
+    /// Its declaration changed, or the monitored system did; see [`Event::change`].
     Changed,
     /// The run of an action changed its state. The subject is the run, not a resource.
     Action,
@@ -80,6 +80,8 @@ pub struct Event {
     pub description: Option<Box<Description>>,
     /// Set for [`EventKind::Action`].
     pub action: Option<Box<ActionUpdate>>,
+    /// The rollout, failover or other operation that an [`EventKind::Changed`] reports.
+    pub change: Option<Box<ResourceChange>>,
 }
 
 /// First rules version whose nodes know actions.
@@ -121,7 +123,7 @@ impl std::fmt::Display for ActionUpdate {
 pub const DESCRIPTION_RULES: u32 = 7;
 
 /// The parts of a declaration that consumers of an event need, even after the resource is removed.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Description {
     /// The display name.
     pub name: String,
@@ -234,6 +236,9 @@ impl Event {
         if let Some(action) = &self.action {
             data["action"] = json!(action);
         }
+        if let Some(ResourceChange { kind, title, by, at, .. }) = self.change.as_deref() {
+            data["change"] = json!({"kind": kind, "title": title, "by": by, "at": at});
+        }
         data
     }
 }
@@ -261,6 +266,7 @@ mod tests {
             suppressed_by: None,
             decided_from: None,
             action: None,
+            change: None,
             description: None,
         }
     }

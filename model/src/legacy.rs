@@ -113,6 +113,7 @@ impl Legacy for ResourceSpec {
             probe_agent: None,
             depends_on_any: Vec::new(),
             skips_confirmation: false,
+            runtime: None,
         })
     }
 }
@@ -284,6 +285,7 @@ impl Legacy for Event {
             suppressed_by: rest.suppressed_by,
             decided_from: rest.decided_from,
             action: None,
+            change: None,
             description: None,
         })
     }

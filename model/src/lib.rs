@@ -8,6 +8,7 @@
 pub mod access;
 pub mod agent;
 mod backoff;
+pub mod change;
 pub mod check;
 pub mod cost;
 pub mod coverage;

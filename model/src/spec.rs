@@ -70,6 +70,9 @@ pub struct ResourceSpec {
     /// `confirm: false`: a connection failure counts without an attempt from another node.
     #[serde(default)]
     pub skips_confirmation: bool,
+    /// The software that it runs, if its source knows. Requires [`crate::change::CHANGE_RULES`].
+    #[serde(default)]
+    pub runtime: Option<Box<crate::change::Runtime>>,
 }
 
 schema_evolution::marked!(ResourceSpec, "ResourceSpec");
@@ -144,6 +147,7 @@ impl ResourceSpec {
             probe_agent: None,
             depends_on_any: Vec::new(),
             skips_confirmation: false,
+            runtime: None,
         }
     }
 

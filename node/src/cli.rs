@@ -16,7 +16,7 @@ use clap::CommandFactory;
 use cli::{
     actions, add, agent, alerting, analyze, approval,
     audit::{self, AuditCommand},
-    certs,
+    certs, change,
     client::Client,
     cluster, config, dependencies,
     error::{CliError, Verdict},
@@ -178,6 +178,7 @@ async fn run_remote(
         Command::User(command) => user::run(&command, client, output).await,
         Command::Token(command) => token::run(&command, client, output).await,
         Command::Whoami => token::whoami(client, output).await,
+        Command::Change(command) => change::run(command, client, output).await,
         Command::Approval(command) => approval::run(&command, client, output).await,
         Command::Audit(command) => audit::run(&command, client, output).await,
         Command::Backup(command) => backup::run(&command, client, output).await,

@@ -265,7 +265,7 @@ type Listeners = (ApiListener, [Option<ApiListener>; 2], Option<Certificates>);
 /// Serves until a stop signal, and stops the components that it started.
 async fn serve(
     config: Config,
-    (Started { configuration, backup, declared }, client): (Started, Arc<client::Client>),
+    (Started { configuration, backup, logs, declared }, client): (Started, Arc<client::Client>),
     (shards, history, pager, analyzer): (&Shards, &History, &Pager, &Analyzer),
     ((listener, [grpc, status], tls), mut signals, descriptors): (
         Listeners,
@@ -297,6 +297,7 @@ async fn serve(
     let series = history.clone();
     let diagnoses = Arc::new(diagnosis_store::LocalDiagnoses::new(shards));
     let probes = wiring::probes(&config, Arc::clone(&client), Some((Arc::new(series), diagnoses)));
+    let probes = logs.serve(probes, logs::Purpose::Health);
     // The concurrency limit for probes run on behalf of other nodes, in addition to those of this node's shards.
     let remote_probe_limit = (descriptors.probes / 4).max(16);
     history.register_calls();
@@ -307,6 +308,8 @@ async fn serve(
     let actions = Actions::start(shards, pager, &hub, context, configured_actions);
     let probing = Probing::start(wiring::local_node(&config, &client), shards, &hub, pager);
     let (extend_probe, _operator) = custom_resources::start(&config, &client, shards, history);
+    let extend_probe =
+        wiring::profiles(shards, history, &configuration).start(extend_probe, &draining);
     let settings = Settings {
         shards: shards.clone(),
         build_probe: probing.probe_factory(probes, extend_probe, remote_probe_limit),
@@ -318,8 +321,10 @@ async fn serve(
     let actors = Arc::new(Actors::start(settings).await?);
     shards.accept_leadership(true);
     let memory = Memory::watch(config.node.memory_limit);
-    let probes_without_stores = || wiring::probes(&config, Arc::clone(&client), None);
-    probing.check_without_quorum(probes_without_stores(), pager, remote_probe_limit, &draining);
+    let probes_without_stores =
+        |purpose| logs.serve(wiring::probes(&config, Arc::clone(&client), None), purpose);
+    let unattended = probes_without_stores(logs::Purpose::Unattended);
+    probing.check_without_quorum(unattended, pager, remote_probe_limit, &draining);
     let guards = (memory, descriptors);
     let tokens = [draining.clone(), stop.clone()];
     let services = (shards, history, pager, analyzer);
@@ -329,7 +334,7 @@ async fn serve(
     pager.set_incident_retention(access.as_ref().and_then(|access| access.personal_data_retention));
     let mut hooks = Hooks { hosts, tls, access, agents: Some(hub.clone()), ..hooks };
     hooks.actions = Some(actions.clone());
-    hooks::add_probing(&mut hooks, &probing, probes_without_stores());
+    hooks::add_probing(&mut hooks, &probing, probes_without_stores(logs::Purpose::Test));
     if let Some(calls) = config.auth.as_ref().and_then(|auth| auth.calls_per_second) {
         hooks.limits.calls_per_second = calls;
     }
@@ -367,6 +372,7 @@ async fn serve(
         };
         tokio::try_join!(rest, grpc, status).map(drop)
     });
+    tokio::spawn(changes::run(shards.clone(), draining.clone()));
     let announcing = tokio::spawn(health_log::transitions(shards.clone(), stop.clone()));
     banner::ready(&config, declared, shards);
     let early = tokio::select! {

@@ -24,6 +24,7 @@ mod parents;
 mod push;
 mod register;
 mod remove;
+mod resource_change;
 mod restart_lock;
 mod retention;
 mod rules;
@@ -119,6 +120,7 @@ fn dispatch(context: &mut Context<'_>, command: &Command) -> std::io::Result<Rep
         Command::Job { resource, event } => job::apply(context, resource, event),
         Command::Estimates(all) => estimates::apply(context, all),
         Command::ActionEvent(sequence, update) => action::apply(context, *sequence, update),
+        Command::ReportChange(id, change) => resource_change::apply(context, id, change),
         Command::StartSource(_) => Reply::Version(context.revision.0),
         Command::Feed(feeding) => feed::apply(context, feeding),
         Command::DropSource(source) => feed::drop_source(context, source),

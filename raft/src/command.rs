@@ -296,6 +296,8 @@ pub enum Command {
         /// The time before which those entries were written, for the record.
         before: WallTime,
     },
+    /// Shard: publishes a change that a source has reported. Requires [`model::change::CHANGE_RULES`].
+    ReportChange(ResourceId, Box<model::change::ResourceChange>),
 }
 
 /// The parameters with which a group is bootstrapped.

@@ -41,6 +41,7 @@ pub(crate) fn spec(id: &str) -> ResourceSpec {
         probe_agent: None,
         depends_on_any: Vec::new(),
         skips_confirmation: false,
+        runtime: None,
         policy: Policy {
             failures: 1,
             successes: 1,

@@ -103,6 +103,8 @@ pub(crate) struct Head {
     pub(crate) removed_bytes: [u64; 2],
     /// The start of the push grace period, which short failovers may have renewed since.
     pub(crate) push_grace_began: ShardTime,
+    /// The event of the last rollout or failover, or 0.
+    pub(crate) last_detected_change: Offset,
 }
 
 impl Record for Head {
@@ -132,6 +134,7 @@ impl Default for Head {
             clock: ConfirmedClock::default(),
             removed_bytes: [0; 2],
             push_grace_began: ShardTime(0),
+            last_detected_change: Offset(0),
         }
     }
 }

@@ -30,6 +30,7 @@ fn spec(id: &str) -> ResourceSpec {
         probe_agent: None,
         depends_on_any: Vec::new(),
         skips_confirmation: false,
+        runtime: None,
         policy: Policy {
             failures: 1,
             successes: 1,

@@ -216,6 +216,8 @@ impl Lane {
         let ResourceLookup::Present(mut found) = resource_lookup else {
             return Some(SourceUpdate::Gone(id));
         };
+        // An older replica would drop it, and then disagree about whether a declaration has changed.
+        found.spec.runtime.take_if(|_| self.shards.rules_version() < model::change::CHANGE_RULES);
         self.link_to_instance(&mut found);
         let early = found.settle_time.filter(|_| row.is_none());
         let recheck_queue = early.or(found.recheck_after);

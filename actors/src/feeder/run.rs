@@ -4,10 +4,11 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
+use changes::Change;
 use futures_util::future::BoxFuture;
-use kit::source::{Listener, SourceStore};
-use model::{ResourceId, WallTime, maintenance::Maintenance, pause};
-use raft::{Rejection, Shards};
+use kit::source::{Listener, ReportedChange, SourceStore};
+use model::{ResourceId, WallTime, change::CHANGE_RULES, maintenance::Maintenance, pause};
+use raft::{Command, Envelope, Rejection, Shards};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use store::{Collection, Limits, Prefix, Record};
@@ -79,9 +80,21 @@ impl Run {
         is_written.then_some(()).ok_or_else(|| CONFLICT.to_owned())
     }
 
+    /// Infrastructure that is not monitored belongs to the source's team.
+    fn to_change(&self, reported: &ReportedChange) -> Change {
+        let ReportedChange { resource_id, labels, change, .. } = reported;
+        let stored = |id: &ResourceId| Some(self.shards.local_resource(id)?.spec.labels.clone());
+        let labels = labels.clone().or_else(|| stored(resource_id)).or_else(|| stored(&self.id));
+        Change::of_resource(change_id(reported), resource_id, labels.unwrap_or_default(), change)
+    }
+
     fn encode(&self, claim: &Claim) -> Record<Claim> {
         CHECKPOINTS.encode(self.id.as_str(), claim)
     }
+}
+
+fn change_id(reported: &ReportedChange) -> String {
+    changes::derive_id(&["source", reported.resource_id.as_str(), &reported.key])
 }
 
 impl Listener for Run {
@@ -137,6 +150,33 @@ impl SourceStore for Run {
                 Ok(Err(rejection)) => Err(rejection.to_string()),
                 Err(error) => Err(error.to_string()),
             }
+        })
+    }
+
+    fn record<'a>(&'a self, all: &'a [ReportedChange]) -> BoxFuture<'a, Result<(), String>> {
+        Box::pin(async move {
+            for batch in all.chunks(changes::BATCH_SIZE) {
+                let batch = batch.iter().map(|one| self.to_change(one)).collect();
+                changes::record(&self.shards, batch).await.map_err(|error| error.to_string())?;
+            }
+            Ok(())
+        })
+    }
+
+    fn publish<'a>(&'a self, reported: &'a ReportedChange) -> BoxFuture<'a, Result<(), String>> {
+        Box::pin(async move {
+            let id = &reported.resource_id;
+            if self.shards.rules_version() < CHANGE_RULES
+                || self.shards.local_resource(id).is_none()
+            {
+                return Ok(());
+            }
+            let envelope = Envelope {
+                request: Some(format!("change:{}", change_id(reported))),
+                command: Command::ReportChange(id.clone(), Box::new(reported.change.clone())),
+            };
+            let committed = self.shards.propose(self.shards.shard_of(id), envelope).await;
+            committed.map(drop).map_err(|error| error.to_string())
         })
     }
 

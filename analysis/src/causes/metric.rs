@@ -156,6 +156,17 @@ impl Metric {
         rise.any(|(_, value)| (value - self.median) / height >= 0.5).then_some(start)
     }
 
+    /// Treats it as one of an exporter's many series, of which some are always unusual by chance. It then counts only if
+    /// two consecutive samples are twice the normal maximum or half the minimum, and it weighs half as much.
+    #[must_use]
+    pub fn among_many(self) -> Option<Self> {
+        let (min, max) = self.range;
+        let plausible = min - min.abs() / 2.0..=max + max.abs();
+        let is_outside = |two: &[Point]| two.iter().all(|(_, value)| !plausible.contains(value));
+        let counts = self.recent.windows(2).any(is_outside);
+        counts.then_some(Self { weight: self.weight / 2.0, ..self })
+    }
+
     /// Returns the metric's name.
     #[must_use]
     pub fn name(&self) -> &str {

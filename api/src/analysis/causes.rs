@@ -61,8 +61,13 @@ async fn for_incident(api: &ApiState, id: u64) -> Result<Request, ApiError> {
 
 async fn run(api: &ApiState, request: Request) -> Result<CausesView, ApiError> {
     let (hooks, scope) = (api.hooks(), api.caller().scope());
-    let view =
-        request.run(api.shards(), scope.team(), hooks.history.as_ref(), hooks.pager.as_ref());
+    let view = request.run(
+        api.shards(),
+        scope.team(),
+        hooks.history.as_ref(),
+        hooks.pager.as_ref(),
+        hooks.analyzer.as_ref(),
+    );
     let mut view = view.await?;
     // The reason of a resource can name its parent.
     let changes = view.changes.iter_mut().map(|one| &mut one.summary);

@@ -50,6 +50,11 @@ impl IdempotencyKey {
         self.from_client
     }
 
+    /// Returns the key if the client supplied it.
+    pub(crate) fn supplied(&self) -> Option<&str> {
+        self.from_client.then_some(self.text.as_str())
+    }
+
     /// Returns the response header.
     pub(crate) fn header(&self) -> HeaderMap {
         let value = HeaderValue::from_str(&self.text).expect("the key is visible ASCII");

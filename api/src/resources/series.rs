@@ -139,7 +139,7 @@ impl Span {
 #[utoipa::path(
     get, path = "/api/v1/dashboard/metrics/{id}", tag = "resources", operation_id = "getResourceSeries",
     params(
-        ("id" = String, Path, description = "Resource id", max_length = 200, pattern = "^[A-Za-z0-9._:@-]{1,200}$"),
+        ("id" = String, Path, description = "Resource id, or its `infrastructure_id`", max_length = 200, pattern = "^[A-Za-z0-9._:@-]{1,200}$"),
         Span,
     ),
     responses((status = 200, description = "The time series", body = SeriesView))
@@ -151,6 +151,8 @@ pub(crate) async fn get_resource_series(
 ) -> Result<Response, ApiError> {
     let span = Span::read(&mut query);
     query.finish()?;
+    let has_usage = |row: &model::Resource| row.state.metrics.cpu_usage_percent.is_some();
+    let id = super::infrastructure_id::resolve(&api, id, has_usage).await?;
     // Use a stale read, so that charts also work while the shard has no leader.
     let (stamp, row) = find(&api, &id, raft::Consistency::Stale).await?;
     Ok((stamp, Json(span.of(&api, &row.resource).await?)).into_response())

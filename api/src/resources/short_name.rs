@@ -10,7 +10,7 @@ use crate::{
 
 /// Returns the id that `given` stands for, or `given` itself if it is an id or matches nothing. Resources outside the
 /// caller's scope count as nonexistent. Fails if several resources match.
-pub(super) async fn resolve(api: &ApiState, given: &ResourceId) -> Result<ResourceId, ApiError> {
+pub(crate) async fn resolve(api: &ApiState, given: &ResourceId) -> Result<ResourceId, ApiError> {
     let is_visible = |id: &ResourceId| {
         let resource = api.shards().local_resource(id);
         resource.is_some_and(|resource| api.caller().scope().includes(&resource.spec.labels))

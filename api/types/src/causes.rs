@@ -46,10 +46,10 @@ pub struct RecordedChangeView {
     /// Time of the change.
     #[schema(format = DateTime)]
     pub at: String,
-    /// `rollout`, `scaling`, `restart`, `configuration`, `declaration`, `maintenance` or `health`. Later versions may
-    /// add values.
+    /// `rollout`, `scaling`, `restart`, `configuration`, `declaration`, `maintenance`, `health`, or the kind of a change
+    /// in `/api/v1/changes`.
     pub kind: String,
-    /// The resource that changed; null for a configuration version or a maintenance window.
+    /// The resource that changed; null for a configuration version, a maintenance window or a selector.
     #[schema(required)]
     pub resource_id: Option<String>,
     /// Description of the change, without the resource's id.
@@ -57,6 +57,10 @@ pub struct RecordedChangeView {
     pub summary: String,
     /// True if the change concerns a resource with the symptom, or one that it depends on.
     pub related: bool,
+    /// The link that was recorded with it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub url: Option<String>,
 }
 
 /// A likely cause.

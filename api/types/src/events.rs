@@ -72,6 +72,9 @@ pub struct EventDataView {
     /// Only in `action.updated.v1`: `name`, `run`, `state`, `resource_id`, `by` and `detail`.
     #[schema(value_type = Option<Object>, nullable = false)]
     pub action: Option<Value>,
+    /// Only in a `resource.changed.v1` that reports a rollout, failover or other operation: `kind`, `title`, `by` and `at`.
+    #[schema(value_type = Option<Object>, nullable = false)]
+    pub change: Option<Value>,
     /// Inputs of the decision, if requested.
     #[schema(value_type = Option<Object>, nullable = false)]
     pub decided_from: Option<Value>,

@@ -89,7 +89,7 @@ async fn wait(json: &mut Value, client: &Client) -> Result<(), CliError> {
 }
 
 /// Retries a request after transient errors, for up to `timeout`.
-async fn retry(
+pub(crate) async fn retry(
     timeout: Duration,
     send: impl AsyncFn() -> Result<JsonResponse, CliError>,
 ) -> Result<Value, CliError> {

@@ -50,6 +50,7 @@ impl History {
             suppressed_by: None,
             decided_from: None,
             action: None,
+            change: None,
             description: None,
         };
         let cluster =

@@ -212,6 +212,7 @@ impl SpecDecoder<'_> {
             probe_agent,
             depends_on_any,
             skips_confirmation,
+            runtime: None,
         };
         if let Some(detail) = self.source_id_error(&spec) {
             problems.report(child(&child(pointer, "check"), spec.check.kind()), detail);

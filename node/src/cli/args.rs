@@ -18,6 +18,7 @@ use cli::{
     args::{Common, GetArgs, ListArgs, MaintenanceCommand, TailArgs},
     audit::AuditCommand,
     certs::CertsArgs,
+    change::ChangeCommand,
     cluster::ClusterCommand,
     dependencies::DependenciesArgs,
     history::HistoryCommand,
@@ -100,6 +101,9 @@ pub(crate) enum Command {
     /// Manage maintenance windows, during which resources are shown as MAINTENANCE
     #[command(subcommand, alias = "maintenances", mut_subcommands(|verb| MAINTENANCE_WINDOW.with_examples(verb)))]
     Maintenance(MaintenanceCommand),
+    /// Record and list deployments and other changes
+    #[command(subcommand, alias = "changes")]
+    Change(ChangeCommand),
     /// Generate, validate, reload, apply and roll back the configuration
     #[command(subcommand)]
     Config(ConfigCommand),

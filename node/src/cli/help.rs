@@ -22,8 +22,11 @@ const DESCRIBED: &[(&str, &[&str])] = &[
 
 /// The groups of commands that are needed less often. Each has one line in the help.
 const BRIEF: &[(&str, &[&str])] = &[
-    ("Collection", &["agent", "source", "scrape-job", "series", "history", "dependency", "port"]),
-    ("Response", &["objective", "route", "action", "sink", "subscription"]),
+    (
+        "Collection",
+        &["agent", "source", "scrape-job", "profile", "series", "history", "dependency", "port"],
+    ),
+    ("Response", &["change", "objective", "route", "action", "sink", "subscription"]),
     ("Access", &["login", "logout", "whoami", "user", "token", "secret", "approval", "audit"]),
     (
         "Operation",
@@ -143,8 +146,8 @@ fn hint(parent: Option<&str>, word: &str) -> Option<String> {
         (None, "list" | "ls") => "to list resources, run `bellwether get`",
         (None, "start" | "serve") => "to start a node, run `bellwether run`",
         (None, "logs") => {
-            "`bellwether event tail` follows health changes; the node writes its own log to standard error \
-             (with systemd, run `journalctl -u bellwether`)"
+            "`bellwether resource logs ID` searches your log stores, and `bellwether event tail` follows health \
+             changes; the node writes its own log to standard error (with systemd, run `journalctl -u bellwether`)"
         }
         (None, "ack") => "to acknowledge an incident, run `bellwether incident ack NAME`",
         (None, "apply") => "to apply a configuration, run `bellwether config apply FILE`",

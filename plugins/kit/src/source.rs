@@ -9,7 +9,10 @@
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use futures_util::future::BoxFuture;
-use model::{Resource, ResourceId, ResourceSpec, cost, observation::SourceObservation};
+use model::{
+    Resource, ResourceId, ResourceSpec, change::ResourceChange, cost,
+    observation::SourceObservation,
+};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -114,8 +117,27 @@ pub trait SourceStore: Send + Sync {
         reason: Option<&'a str>,
     ) -> BoxFuture<'a, Result<(), String>>;
 
+    /// Stores the changes that are not stored yet. Call it before their resources are removed, to retain their labels.
+    fn record<'a>(&'a self, changes: &'a [ReportedChange]) -> BoxFuture<'a, Result<(), String>>;
+
+    /// Publishes a change as an event, if its resource exists. A retry is safe.
+    fn publish<'a>(&'a self, change: &'a ReportedChange) -> BoxFuture<'a, Result<(), String>>;
+
     /// Replaces the checkpoint, unless a later run has loaded it.
     fn save(&self, checkpoint: Value) -> BoxFuture<'_, Result<(), String>>;
+}
+
+/// A change that a source has read from its log.
+#[derive(Debug, Clone)]
+pub struct ReportedChange {
+    /// The same for every delivery of this change, and unique among those of its resource.
+    pub key: String,
+    /// The resource, which need not exist.
+    pub resource_id: ResourceId,
+    /// The resource's labels, if its shard may not have them yet.
+    pub labels: Option<model::Labels>,
+    /// The change.
+    pub change: ResourceChange,
 }
 
 /// The state of a resource according to its source.

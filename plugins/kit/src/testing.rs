@@ -38,6 +38,7 @@ pub fn event(shard: u32, offset: u64) -> Event {
         suppressed_by: None,
         decided_from: None,
         action: None,
+        change: None,
         description: None,
     }
 }

@@ -30,6 +30,7 @@ pub(super) fn apply(context: &mut Context<'_>, sequence: Sequence, update: &Acti
         suppressed_by: None,
         decided_from: None,
         description: None,
+        change: None,
         action: Some(Box::new(update.clone())),
     };
     events::append(context, event);

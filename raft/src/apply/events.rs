@@ -54,11 +54,23 @@ pub(super) fn publish(
     change: Option<&health::Change>,
     decided_from: Option<DecidedFrom>,
 ) {
+    let event = next_event(context, resource, kind, change, decided_from);
+    append(context, event);
+}
+
+/// Builds a resource's next event, which the caller must [`append`].
+pub(super) fn next_event(
+    context: &mut Context<'_>,
+    resource: &mut Resource,
+    kind: EventKind,
+    change: Option<&health::Change>,
+    decided_from: Option<DecidedFrom>,
+) -> Event {
     uptime::on_event(context, resource, kind);
     let sequence = resource.state.sequence.next();
     let offset = context.state.head.outbox_head.next();
     resource.state.sequence = sequence;
-    let event = Event {
+    Event {
         kind,
         resource_id: resource.id().clone(),
         resource_type: resource.spec.resource_type,
@@ -78,8 +90,8 @@ pub(super) fn publish(
         description: (context.rules() >= DESCRIPTION_RULES)
             .then(|| Box::new((&*resource.spec).into())),
         action: None,
-    };
-    append(context, event);
+        change: None,
+    }
 }
 
 /// Stores an event that has the next offset.

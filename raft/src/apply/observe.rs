@@ -7,12 +7,13 @@ use std::sync::Arc;
 
 use model::{
     Metrics, Miss, Outcome, Resource, WallTime,
+    change::{self, CHANGE_RULES, FAILOVER},
     health::Input,
     pause,
     slots::{Run, SlotRejection, SlotResult},
 };
 
-use super::{Context, events};
+use super::{Context, events, resource_change};
 use crate::{
     bug,
     command::{Reply, Report, ReportBody, ReportReply},
@@ -76,6 +77,9 @@ fn result(
     let slot_result = if outcome.is_passed() { SlotResult::Ok } else { SlotResult::Failed };
     end_slot(context, &mut resource, slot, slot_result)?;
     record_metrics(context, &mut resource, &metrics, observed_at);
+    if let Some(title) = failover(context, &resource) {
+        resource_change::detected(context, &mut resource, FAILOVER, &title);
+    }
     let input = if context.rules() >= 2 {
         Input::Checked(outcome, metrics, resource.spec.interval)
     } else {
@@ -83,6 +87,13 @@ fn result(
     };
     events::evaluate(context, resource, input);
     Ok(())
+}
+
+/// Compares a new diagnosis with the stored one.
+fn failover(context: &Context<'_>, resource: &Resource) -> Option<String> {
+    let after = resource.state.diagnosis.as_ref().filter(|_| context.rules() >= CHANGE_RULES)?;
+    let before = context.resource(resource.id())?.state.diagnosis.as_ref()?;
+    change::failover(before, after)
 }
 
 /// Stores the metrics and their time, for display and staleness.

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use model::{
     Generation, Health, Incarnation, Metrics, Owner, Resource, ResourceSpec, Revision, Sequence,
     ShardTime,
+    change::{self, CHANGE_RULES, ROLLOUT},
     event::EventKind,
     health::{Input, PUSH_RULES},
     resource::{Identity, ResourceState},
@@ -15,7 +16,7 @@ use model::{
     slots::Ledger,
 };
 
-use super::{Context, changes, events, job};
+use super::{Context, changes, events, job, resource_change};
 use crate::{
     command::{DeclareOutcome, Precondition, Registration, Rejection, Reply},
     state::{ChangeKind, FilterFields},
@@ -152,6 +153,11 @@ fn replace(
     let timing =
         |spec: &ResourceSpec| spec.check.heartbeat().map(|it| (it.period, it.calendar.clone()));
     let is_rescheduled = timing(&resource.spec) != timing(&spec);
+    let rollout = change::rollout(&resource, &spec).filter(|_| context.rules() >= CHANGE_RULES);
+    // Events do not show a new address, which every restart of a container brings.
+    let is_visible = resource.spec.runtime == spec.runtime
+        || *resource.spec
+            != ResourceSpec { runtime: resource.spec.runtime.clone(), ..(*spec).clone() };
     resource.spec = spec;
     if is_rescheduled {
         job::restart(context, &mut resource);
@@ -164,7 +170,9 @@ fn replace(
         start_epoch(context, &mut resource);
     }
     context.put_spec(&resource);
-    if context.rules() >= 2 {
+    if let Some(title) = rollout {
+        resource_change::detected(context, &mut resource, ROLLOUT, &title);
+    } else if is_visible && context.rules() >= 2 {
         events::publish(context, &mut resource, EventKind::Changed, None, None);
     }
     let row = events::evaluate(context, resource, Input::Redeclared);

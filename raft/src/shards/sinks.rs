@@ -25,6 +25,12 @@ impl Shards {
         Box::pin(self.groups().outbox(shard, after, limit))
     }
 
+    /// Returns the offset of the last rollout or failover in a shard's outbox, or 0.
+    #[must_use]
+    pub fn last_detected_change(&self, shard: ShardId) -> Offset {
+        self.groups().group(shard).replica.state.read().head.last_detected_change
+    }
+
     /// Returns a sink's acknowledged position in a shard.
     #[must_use]
     pub fn sink_cursor(&self, shard: ShardId, sink: &str) -> Option<SinkCursor> {

@@ -7,6 +7,7 @@
 mod changes;
 mod events;
 mod inquiry;
+mod scraped;
 mod series;
 mod similar;
 mod subject;
@@ -29,6 +30,7 @@ use raft::{ReadError, Shards};
 use tokio::{task::spawn_blocking, time::timeout};
 
 use self::inquiry::Inquiry;
+use crate::Analyzer;
 
 /// Time before an incident that is searched for changes.
 const LOOKBACK: i64 = HOUR;
@@ -148,9 +150,12 @@ impl Request {
         scope: Scope,
         history: Option<&History>,
         pager: Option<&Pager>,
+        analyzer: Option<&Analyzer>,
     ) -> Result<CausesView, CausesError> {
         let Self { subject, period } = self;
-        let inquiry = Arc::new(Inquiry::gather(shards.clone(), scope, subject, period).await?);
+        let chosen = analyzer.map(|one| one.settings().series.clone()).unwrap_or_default();
+        let inquiry =
+            Arc::new(Inquiry::gather(shards.clone(), scope, subject, period, chosen).await?);
         let mut view = analyze(history, &inquiry).await?;
         let Some(pager) = pager else { return Ok(view) };
         match timeout(PART_TIMEOUT, similar::find(pager, &inquiry, period, &view)).await {

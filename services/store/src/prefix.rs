@@ -46,6 +46,10 @@ prefixes! {
     LastBackup = "backup/last",
     /// The last attempt and the last success of scheduled backups.
     ScheduledBackup = "backup/scheduled",
+    /// Deployments and other recorded changes, by id.
+    Change = "change/",
+    /// The last event of each shard that was recorded as a change.
+    ChangeCursor = "change-cursor/",
     /// Checkpoints of sources, by id.
     Checkpoint = "checkpoint/",
     /// Kubernetes custom resources, by `KIND/SOURCE/NAMESPACE/NAME`.

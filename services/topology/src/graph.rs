@@ -162,6 +162,23 @@ fn source_of(row: &Resource) -> Option<&str> {
     if let Owner::Source(id) = &row.identity.owner { Some(id) } else { None }
 }
 
+/// Returns the ids that a pod's built-in workload can have. Unlike [`Topology::workload_of`], it reads no resources.
+pub fn possible_workloads(pod_id: &str) -> Vec<model::ResourceId> {
+    let Some((scope, pod)) = pod_id.strip_prefix("pod:").and_then(|id| id.rsplit_once(':')) else {
+        return Vec::new();
+    };
+    let ids = pods::controllers(pod).filter_map(|(controller, name)| {
+        let kind = match controller {
+            Controller::Deployment => "deployment",
+            Controller::DaemonSet => "daemonset",
+            Controller::StatefulSet => "statefulset",
+            Controller::Custom => return None,
+        };
+        format!("{kind}:{scope}:{name}").parse().ok()
+    });
+    ids.collect()
+}
+
 /// Returns the kind of a workload, its `CLUSTER:NAMESPACE`, and the prefix of its pods' names. A Job is none, because its
 /// pods are meant to end.
 pub fn workload(row: &Resource) -> Option<(Controller, &str, &str)> {

@@ -8,4 +8,4 @@ mod graph;
 pub mod impact;
 pub mod situation;
 
-pub use graph::{Topology, workload};
+pub use graph::{Topology, possible_workloads, workload};

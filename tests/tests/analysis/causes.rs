@@ -8,7 +8,7 @@ use model::WallTime;
 use reqwest::Method;
 use serde_json::{Value, json};
 
-use crate::support::{noise, write_metric};
+use crate::support::{noise, write, write_metric};
 
 const PATH: &str = "/api/v1/analysis/causes";
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -164,6 +164,30 @@ async fn a_cause_is_found_although_the_alert_fired_40_minutes_later() -> Result<
     client.send(Method::POST, "/api/v2/alerts", &[], Some(alert)).await?.success()?;
     let found = causes(&client, &incident(&client, "Errors shop").await?).await?;
     assert_eq!(lines(&found["suspects"], &["resource_id", "metric"]), ["service:db connections"]);
+    Ok(())
+}
+
+#[tokio::test]
+async fn an_incident_has_its_deployment_and_the_scraped_counter_that_jumped() -> Result<()> {
+    let node = start().await?;
+    let client = node.client();
+    let minutes = |age: f64| 500.0 - age * 1_440.0;
+    let jumping = |age: f64| minutes(age) + 600.0 * (minutes(age) - 490.0).max(0.0);
+    let counter = |instance| [("__name__", "lock_waits_total"), ("instance", instance)];
+    write(&node, &counter("db:9187"), 0.3, jumping).await?;
+    write(&node, &counter("api2:9187"), 0.3, jumping).await?;
+    write(&node, &counter("api:9187"), 0.3, minutes).await?;
+    for job in ["shop", "bank"] {
+        node.cli_via_socket(&["change", "create", "Deploy", "-l", &format!("job={job}")])?;
+    }
+    let alert = json!([{"labels": {"alertname": "Errors", "job": "shop"}}]).to_string();
+    client.send(Method::POST, "/api/v2/alerts", &[], Some(alert)).await?.success()?;
+    let found = causes(&client, &incident(&client, "Errors shop").await?).await?;
+    let suspects = lines(&found["suspects"], &["resource_id", "metric"]);
+    assert_eq!(suspects, ["service:db rate(lock_waits_total)"], "{found}");
+    let changes = lines(&found["changes"], &["related", "summary"]);
+    assert!(changes[0].starts_with("true Deploy (job=shop)"), "{found}");
+    assert!(changes.iter().any(|one| one.starts_with("false Deploy (job=bank)")), "{found}");
     Ok(())
 }
 

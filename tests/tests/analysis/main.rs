@@ -2,6 +2,7 @@
 
 mod anomalies;
 mod causes;
+mod changes;
 mod doctor;
 mod forecasts;
 mod impact;

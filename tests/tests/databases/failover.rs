@@ -62,6 +62,9 @@ async fn integration_databases_a_failover_pages_once_and_a_restart_of_the_node_r
     let notified = webhook.notified(&monitor, "restart").await?;
     assert!(notified.contains(&format!("database:{name} firing")), "{notified:?}");
     assert!(notified.iter().all(|one| one.ends_with("firing")), "{notified:?}");
+    let changes = monitor.node.client().get("/api/v1/changes?kind=failover").await?.json();
+    assert_eq!(changes["items"][0]["resource_id"], format!("database:{promoted_name}"));
+    assert!(changes["items"][1].is_null(), "{changes}");
 
     standby.follow(promoted.port()).await?;
     webhook.wait_for(&format!("database:{name} resolved")).await?;

@@ -1,5 +1,6 @@
 //! The `kafka` source against a real broker, with Kafka's own client as the provisioning service.
 
+mod changes;
 mod container;
 
 use std::time::Duration;

@@ -5,6 +5,7 @@ import { HEALTH_STATUSES } from "../api/types";
 import { count, formatTimestamp, formatValue, number } from "../base/format";
 import { useStore } from "../base/store";
 import { colourScheme } from "../base/theme";
+import { ChangeMarkers } from "./changes/ChangeMarkers";
 import { alignLines, type Line } from "./lines";
 import { bandSpans, drawOverlay, OVERLAY_COLOURS, type Overlay } from "./overlay";
 import { mountPlot, plotAxes, resolveColour, zoomToSelection } from "./plot";
@@ -26,6 +27,8 @@ interface Props {
   height?: number;
   limits?: Limits;
   overlay?: Overlay;
+  /** The resource whose metric this is, if the lines have no labels. Its changes are marked. */
+  resourceId?: string;
   zoom?: (period: TimeRange) => void;
 }
 
@@ -57,13 +60,15 @@ function OverlayLegend({ bands, forecast, markers, firing }: Overlay) {
 }
 
 /** Time series chart. Dragging across it zooms in. */
-export function Chart({ title, lines, period, unit = "", height = 180, limits, overlay, zoom }: Props) {
+export function Chart({ title, lines, period, unit = "", height = 180, limits, overlay, resourceId, zoom }: Props) {
   const [place, plot] = [useRef<HTMLDivElement>(null), useRef<Plot>(undefined)];
   const [hovered, setHovered] = useState<number | null>(null);
   const data = useMemo(() => alignLines(lines), [lines]);
+  const [area, setArea] = useState<HTMLElement>();
   const scheme = useStore(colourScheme);
+  const axis = { from: period.from, to: Math.max(period.to, 1000 * (overlay?.forecast?.at(-1)?.time ?? 0)) };
   const present = useEffectEvent(() => ({
-    period,
+    axis,
     zoom,
     overlay: overlay ?? {},
     limits: Object.entries(limits ?? {}),
@@ -82,8 +87,8 @@ export function Chart({ title, lines, period, unit = "", height = 180, limits, o
     };
     const levels = () => present().limits.flatMap(([, level]) => level ?? []);
     const timeAxis = (): [number, number] => {
-      const { period, overlay } = present();
-      return [period.from / 1000, Math.max(period.to / 1000, overlay.forecast?.at(-1)?.time ?? 0)];
+      const { from, to } = present().axis;
+      return [from / 1000, to / 1000];
     };
     const overlayTop = () => {
       const { bands = [], forecast = [] } = present().overlay;
@@ -119,6 +124,7 @@ export function Chart({ title, lines, period, unit = "", height = 180, limits, o
     };
     const instance = mountPlot(element, options, data);
     plot.current = instance;
+    setArea(instance.over);
     return () => instance.destroy();
   }, [colours, height, unit, scheme]);
 
@@ -147,6 +153,7 @@ export function Chart({ title, lines, period, unit = "", height = 180, limits, o
         {amount > MAX_LEGEND_ENTRIES && <span className="muted">and {number(amount - MAX_LEGEND_ENTRIES)} more</span>}
         <LimitLegend limits={limits} unit={unit} />
         <OverlayLegend {...overlay} />
+        <ChangeMarkers area={area} period={axis} resourceId={resourceId} series={lines} />
       </figcaption>
     </figure>
   );

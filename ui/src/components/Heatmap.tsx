@@ -7,6 +7,7 @@ import { formatTimestamp, formatValue } from "../base/format";
 import { useStore } from "../base/store";
 import { colourScheme } from "../base/theme";
 import { type BucketGrid, bucketGrid, formatBound, isHistogram, rowName, rowShares } from "./buckets";
+import { ChangeMarkers } from "./changes/ChangeMarkers";
 import { Hint, Warning } from "./layout";
 import { mountPlot, plotAxes, resolveColour, zoomToSelection } from "./plot";
 import { ResultChart, type Results } from "./Result";
@@ -74,10 +75,20 @@ function summarize(grid: BucketGrid, unit?: string): string {
   return `Most frequent: ${rowName(grid, shares.indexOf(largest), unit)} (${formatValue(largest, "percentunit")})`;
 }
 
-function Heatmap({ title, grid, period, step, unit, height = 180, canZoom = true }: Props & Cells) {
+function Heatmap({
+  title,
+  grid,
+  period,
+  step,
+  unit,
+  height = 180,
+  canZoom = true,
+  series,
+}: Props & Cells & Pick<Results[number], "series">) {
   const place = useRef<HTMLDivElement>(null);
   const plot = useRef<Plot>(undefined);
   const [cursor, setCursor] = useState<Cursor>();
+  const [area, setArea] = useState<HTMLElement>();
   const scheme = useStore(colourScheme);
   const time = useTimeRange();
   const cells = useEffectEvent((): Cells => ({ grid, period, step }));
@@ -114,6 +125,7 @@ function Heatmap({ title, grid, period, step, unit, height = 180, canZoom = true
     };
     const instance = mountPlot(element, options, corners);
     plot.current = instance;
+    setArea(instance.over);
     return () => instance.destroy();
   }, [height, unit, scheme]);
   useEffect(() => plot.current?.setData(corners), [corners]);
@@ -136,6 +148,7 @@ function Heatmap({ title, grid, period, step, unit, height = 180, canZoom = true
         ) : (
           <span className="muted">{summary}</span>
         )}
+        <ChangeMarkers area={area} period={period} series={series} />
       </figcaption>
     </figure>
   );
@@ -162,5 +175,5 @@ export function ResultHeatmap({ results, ...chart }: Props & { results: Results 
       </Warning>
     );
   }
-  return <Heatmap {...chart} grid={grid} period={first.period} step={first.step} />;
+  return <Heatmap {...chart} grid={grid} series={series} period={first.period} step={first.step} />;
 }

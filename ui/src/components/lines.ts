@@ -1,5 +1,6 @@
 export interface Line {
   name: string;
+  labels?: Record<string, string>;
   /** Pairs of Unix time in seconds and value. */
   points: [number, number][];
   /** Points more than this many seconds apart are not connected, because data is missing between them. */

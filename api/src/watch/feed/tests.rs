@@ -36,6 +36,7 @@ fn large(id: &str) -> Registration {
         probe_agent: None,
         depends_on_any: Vec::new(),
         skips_confirmation: false,
+        runtime: None,
     };
     Registration { spec, owner: Owner::Api, precondition: Precondition::None }
 }

@@ -47,6 +47,7 @@ pub(super) fn spec(number: usize) -> ResourceSpec {
         probe_agent: None,
         depends_on_any: Vec::new(),
         skips_confirmation: false,
+        runtime: None,
         policy: Policy {
             failures: 1,
             successes: 1,

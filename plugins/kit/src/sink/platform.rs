@@ -7,6 +7,7 @@
 //! | now CRITICAL | `stopped` | `failed` |
 //! | now MAINTENANCE | `stopped` | `stopped` |
 //! | removed | `deleted` | `deleted` |
+//! | changed by one of the [`OPERATIONS`] | that operation | by health |
 //!
 //! The format has no place for a changed declaration, for a change to UNKNOWN, or for a change that leaves `status` as
 //! it was, so those have no document. `previous_status` is `unknown` after UNKNOWN, and empty for `created`.
@@ -19,6 +20,7 @@ use std::time::Duration;
 
 use model::{
     HealthStatus, Labels, Resource, ResourceId, ResourceType,
+    change::OPERATIONS,
     event::{ClusterIdentity, Event, EventKind},
 };
 use serde_json::{Value, json};
@@ -45,6 +47,9 @@ pub fn lifecycle(event: &Event, cluster: &ClusterIdentity) -> Option<Value> {
     let description = event.description.as_deref();
     let labels = description.map(|description| &description.labels);
     let part_of = description.and_then(|description| description.cluster_id.as_deref());
+    let change = event.change.as_deref();
+    let triggered_by = change.map(|change| change.by.as_str()).filter(|by| !by.is_empty());
+    let previous = change.map_or(event.previous, |_| Some(event.status));
     Some(json!({
         "event_id": event.id(cluster),
         "infrastructure_id": infrastructure_id(&event.resource_id, labels),
@@ -53,13 +58,13 @@ pub fn lifecycle(event: &Event, cluster: &ClusterIdentity) -> Option<Value> {
         "type": type_name(event.resource_type, labels),
         "action": action,
         "status": status,
-        "previous_status": event.previous.map_or("", |was| status_name(was).unwrap_or("unknown")),
-        "timestamp": event.time,
+        "previous_status": previous.map_or("", |was| status_name(was).unwrap_or("unknown")),
+        "timestamp": change.map_or(event.time, |change| change.at),
         "metadata": {
             "cluster_name": description.map_or(event.resource_id.as_str(), |known| &known.name),
             "node_count": whole(event.metrics.get("node_count")),
             "version": label(labels, "version").unwrap_or_default(),
-            "triggered_by": "system",
+            "triggered_by": triggered_by.unwrap_or("system"),
         },
     }))
 }
@@ -72,10 +77,11 @@ pub fn metrics(resource: &Resource, cluster: &ClusterIdentity) -> Option<Value> 
     state.metrics.iter().next()?;
     let get = |name| state.metrics.get(name);
     let name = format!("metrics/{}/{}/{}", spec.id, identity.incarnation, state.last_updated.0);
+    let container_id = spec.runtime.as_ref().and_then(|runtime| runtime.container_id.as_deref());
     Some(json!({
         "metric_id": Uuid::new_v5(&cluster.id, name.as_bytes()),
         "infrastructure_id": infrastructure_id(&spec.id, Some(&spec.labels)),
-        "container_id": spec.id,
+        "container_id": container_id.unwrap_or(spec.id.as_str()),
         "container_name": spec.name,
         "type": type_name(spec.resource_type, Some(&spec.labels)),
         "timestamp": state.last_updated,
@@ -118,7 +124,12 @@ fn action_and_status(event: &Event) -> Option<(&'static str, &'static str)> {
     match event.kind {
         EventKind::Declared => Some(("created", status.unwrap_or("stopped"))),
         EventKind::Removed => Some(("deleted", "deleted")),
-        EventKind::Changed | EventKind::Action => None,
+        EventKind::Changed => {
+            let change = event.change.as_ref()?;
+            let action = OPERATIONS.into_iter().find(|action| *action == change.kind)?;
+            Some((action, status.unwrap_or("stopped")))
+        }
+        EventKind::Action => None,
         EventKind::StatusUpdated if status == event.previous.and_then(status_name) => None,
         EventKind::StatusUpdated => {
             status.map(|now| (if now == "running" { "started" } else { "stopped" }, now))

@@ -13,6 +13,7 @@ use kit::{
 };
 use model::{
     Labels, ResourceId, ResourceSpec, ResourceType,
+    change::Runtime,
     observation::{Fault, SourceObservation},
     outcome::sanitize,
     redact,
@@ -126,7 +127,20 @@ fn spec(
     let mut spec = settings.local.discovered(identity, (&name, FEED), &labels(container));
     spec.namespace = container.service().map(|(project, _)| project.chars().take(100).collect());
     spec.depends_on = parents(std::mem::take(&mut spec.depends_on));
+    spec.runtime = runtime(container).map(Box::new);
     spec
+}
+
+/// Returns `None` until the container has been inspected.
+fn runtime(container: &Container) -> Option<Runtime> {
+    let image = Some(&container.inspected.config.image).filter(|name| !name.is_empty())?;
+    let runtime = Runtime {
+        images: vec![image.clone()],
+        revision: container.inspected.image.clone(),
+        container_id: Some(container.listed.id.clone()),
+        address: address(container).ok().filter(|_| container.is_running()).map(|own| own.host),
+    };
+    Some(runtime.sanitized())
 }
 
 /// Returns the container's labels and `image`. Proxies such as Traefik read credentials from labels, so those that

@@ -47,6 +47,9 @@ pub(crate) struct Listed {
 pub(crate) struct Inspected {
     pub(crate) state: State,
     pub(crate) restart_count: u64,
+    /// The id of the image; `config` has its name.
+    #[serde(deserialize_with = "nullable")]
+    pub(crate) image: String,
     #[serde(deserialize_with = "nullable")]
     pub(crate) config: Config,
     #[serde(deserialize_with = "nullable")]

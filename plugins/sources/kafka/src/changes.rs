@@ -8,7 +8,7 @@ use std::{
 };
 
 use config::message_templates::Renderer;
-use kit::source::ResourceLookup;
+use kit::source::{ReportedChange, ResourceLookup};
 use model::{Kinds, Labels, ResourceId, ResourceSpec, decode::display_key};
 use serde_json::{Map, Value};
 
@@ -66,6 +66,8 @@ pub(crate) struct Changes {
     pub(crate) resources: BTreeMap<ResourceId, ResourceLookup>,
     /// True pauses a resource, and false resumes it.
     pub(crate) pauses: BTreeMap<ResourceId, bool>,
+    /// One change for each message, in order.
+    pub(crate) reported: Vec<ReportedChange>,
     /// The resources that did not exist before, and so have nothing to undo.
     new: BTreeSet<ResourceId>,
 }
@@ -75,11 +77,14 @@ impl Changes {
     pub(crate) fn add(
         &mut self,
         bytes: &[u8],
+        position: &str,
         templates: &Templates,
         existing: &mut BTreeSet<ResourceId>,
     ) -> Result<(), String> {
         let message = Message::parse(bytes)?;
         let id = templates.id(&message);
+        let resource_id = id.clone();
+        let labels_before = self.declared_labels(&id);
         match (message.action, existing.contains(&id)) {
             (Action::Declare, false) if existing.len() >= MAX_RESOURCES => {
                 return Err(format!("a source has at most {MAX_RESOURCES} resources"));
@@ -90,7 +95,18 @@ impl Changes {
             (Action::Remove, true) => self.remove(id, existing),
             (Action::Pause | Action::Resume | Action::Remove, false) | (Action::None, _) => {}
         }
+        self.reported.push(ReportedChange {
+            key: message.key(position),
+            labels: self.declared_labels(&resource_id).or(labels_before),
+            resource_id,
+            change: message.change(client::clock::now()),
+        });
         Ok(())
+    }
+
+    fn declared_labels(&self, id: &ResourceId) -> Option<Labels> {
+        let ResourceLookup::Checked(spec) = self.resources.get(id)? else { return None };
+        Some(spec.labels.clone())
     }
 
     fn declare(&mut self, spec: ResourceSpec, existing: &mut BTreeSet<ResourceId>) {

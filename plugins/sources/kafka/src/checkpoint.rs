@@ -59,6 +59,11 @@ impl Checkpoint {
         }
     }
 
+    /// Identifies a message, also among those of an earlier topic with this name.
+    pub(crate) fn position(&self, partition: u32, offset: i64) -> String {
+        format!("{}/{}/{partition}/{offset}", self.topic, self.topic_id)
+    }
+
     pub(crate) fn skip(&mut self, count: u64, (partition, offset): (u32, i64), reason: &str) {
         self.invalid = self.invalid.saturating_add(count);
         self.last_invalid =

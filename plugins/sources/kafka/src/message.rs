@@ -1,6 +1,11 @@
 //! Parses a lifecycle message. Unknown fields are retained, because templates may use them.
 
-use model::decode::display_key;
+use model::{
+    Offset, WallTime,
+    change::{OPERATIONS, ResourceChange},
+    decode::display_key,
+    outcome::sanitize,
+};
 use serde_json::Value;
 use uuid::Uuid;
 
@@ -40,10 +45,37 @@ impl Message {
             "stopped" => Action::Pause,
             "started" => Action::Resume,
             "deleted" => Action::Remove,
-            "node_added" | "node_removed" | "failover" | "backup" | "restore" => Action::None,
+            operation if OPERATIONS.contains(&operation) => Action::None,
             other => return Err(format!("its action `{}` is unknown", display_key(other))),
         };
         Ok(Self { infrastructure_id, action, fields })
+    }
+
+    /// Describes the message as a change. A `timestamp` that is invalid or in the future counts as `now`.
+    pub(crate) fn change(&self, now: WallTime) -> ResourceChange {
+        let kind = self.field("action").unwrap_or_default();
+        let mut title = kind.replace('_', " ");
+        for (noun, path) in [("nodes", "metadata.node_count"), ("status", "status")] {
+            title.extend(self.field(path).map(|value| format!(", {noun}: {value}")));
+        }
+        let at = self.field("timestamp").and_then(|text| WallTime::parse_rfc3339(&text));
+        ResourceChange {
+            kind,
+            title: sanitize(&title),
+            by: sanitize(&self.field("metadata.triggered_by").unwrap_or_default()),
+            at: at.map_or(now, |at| at.min(now)),
+            previous: Offset(0),
+        }
+    }
+
+    /// Returns a key that a producer's retry has too. Without an `event_id`, only `position` identifies the message.
+    pub(crate) fn key(&self, position: &str) -> String {
+        if self.field("event_id").is_none_or(|id| id.is_empty()) {
+            return position.to_owned();
+        }
+        let parts =
+            ["action", "timestamp", "event_id"].map(|path| self.field(path).unwrap_or_default());
+        sanitize(&parts.join(" "))
     }
 
     /// Returns a string, number or boolean as text, by a path such as `metadata.cluster_name`.

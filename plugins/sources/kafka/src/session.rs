@@ -6,8 +6,8 @@
 use std::{collections::BTreeSet, error::Error, time::Duration};
 
 use kafka::{ErrorKind, Fetched, ORIGIN_HEADER, Partition};
-use kit::source::Listener;
-use model::ResourceId;
+use kit::source::{Listener, ReportedChange};
+use model::{ResourceId, change::OPERATIONS};
 use serde_json::json;
 use tokio::{
     task::coop::consume_budget,
@@ -26,6 +26,8 @@ use crate::{
 const MAX_PARTITIONS: u32 = 256;
 /// The fetches of about 1 MiB from one partition in a round.
 const MAX_FETCHES: usize = 64;
+/// A round holds the change of each message in memory, about 500 bytes. Beyond this, each partition gets one fetch.
+const MAX_ROUND_MESSAGES: usize = 100_000;
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 const METADATA_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -125,7 +127,8 @@ impl<'a> Session<'a> {
             let previous = self.checkpoint.offsets.insert(index, fetched.next);
             self.stalls.record(index, previous.unwrap_or(fetched.next), &fetched);
             lag = u64::try_from(fetched.end.saturating_sub(fetched.next)).unwrap_or(0);
-            if lag == 0 || previous == Some(fetched.next) {
+            let is_full = self.changes.reported.len() >= MAX_ROUND_MESSAGES;
+            if is_full || lag == 0 || previous == Some(fetched.next) {
                 break;
             }
         }
@@ -158,8 +161,9 @@ impl<'a> Session<'a> {
             // A tombstone follows `deleted` in a compacted topic. A sink only describes what is already monitored.
             let value = record.value.as_ref().filter(|_| record.header(ORIGIN_HEADER).is_none());
             let Some(value) = value else { continue };
+            let position = self.checkpoint.position(index, record.offset);
             if let Err(reason) =
-                self.changes.add(value, &self.consumer.templates, &mut self.existing)
+                self.changes.add(value, &position, &self.consumer.templates, &mut self.existing)
             {
                 self.checkpoint.skip(1, (index, record.offset), &reason);
             }
@@ -168,18 +172,36 @@ impl<'a> Session<'a> {
     }
 
     async fn apply(&mut self) -> Result<()> {
-        let Changes { resources, pauses, .. } = std::mem::take(&mut self.changes);
+        let Changes { resources, pauses, mut reported, .. } = std::mem::take(&mut self.changes);
+        if let Some(store) = self.listener.store() {
+            store.record(&reported).await?;
+        }
+        // The other actions have the events of the declarations and pauses that they cause.
+        reported.retain(|one| OPERATIONS.contains(&one.change.kind.as_str()));
+        // A resource that is about to be removed can have events only now, and a new one only afterwards.
+        let (early, late): (Vec<_>, Vec<_>) =
+            reported.into_iter().partition(|one| one.labels.is_none());
+        self.publish(&early).await?;
         let ids: Vec<_> = resources.keys().cloned().collect();
         self.consumer.unwritten.lock().extend(resources);
         ids.into_iter().for_each(|id| self.listener.changed(id));
         let Some(store) = self.listener.store() else { return Ok(()) };
         store.flush().await;
         self.consumer.unwritten.lock().clear();
+        self.publish(&late).await?;
         let reason = format!("Stopped, according to {}", self.consumer.id);
         for (id, is_paused) in &pauses {
             store.set_pause(id, is_paused.then_some(reason.as_str())).await?;
         }
         Ok(store.save(json!(self.checkpoint)).await?)
+    }
+
+    async fn publish(&self, changes: &[ReportedChange]) -> Result<()> {
+        let Some(store) = self.listener.store() else { return Ok(()) };
+        for change in changes {
+            store.publish(change).await?;
+        }
+        Ok(())
     }
 
     fn log(&self) {

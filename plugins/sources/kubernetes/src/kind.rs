@@ -4,6 +4,7 @@ use std::{fmt, time::Duration};
 
 use model::{
     Labels, Millis, ResourceType, WallTime,
+    change::Runtime,
     observation::{Fault, SourceObservation},
 };
 use serde::de::DeserializeOwned;
@@ -84,6 +85,11 @@ pub(crate) trait Kind:
     fn affects_referrers(previous: Option<&Object<Self>>, now: Option<&Object<Self>>) -> bool {
         let _ = (previous, now);
         true
+    }
+
+    /// Returns the software that a workload rolls out, or the address of a pod or node.
+    fn runtime(&self) -> Option<Box<Runtime>> {
+        None
     }
 
     /// Returns the pods that the object creates, if any, for selector lookups in [`ClusterState::selection`].

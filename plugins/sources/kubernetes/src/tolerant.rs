@@ -39,7 +39,7 @@ impl<K: Kind> Object<K> {
 }
 
 /// Kubernetes treats a `null` field as absent.
-fn remove_nulls(value: &mut Value) {
+pub(crate) fn remove_nulls(value: &mut Value) {
     match value {
         Value::Object(fields) => {
             fields.retain(|_, field| !field.is_null());

@@ -339,6 +339,16 @@ impl Any {
                 through: self.number(),
                 before: self.wall(),
             },
+            46 => {
+                let change = model::change::ResourceChange {
+                    kind: self.text(),
+                    title: self.text(),
+                    by: self.text(),
+                    at: self.wall(),
+                    previous: model::Offset(self.number()),
+                };
+                Command::ReportChange(self.id(), Box::new(change))
+            }
             34 => Command::DeleteSeries(self.text().into_bytes().into()),
             35 => {
                 let (resource, at, metrics) = (self.id(), self.wall(), self.metrics());

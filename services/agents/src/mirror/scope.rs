@@ -90,6 +90,7 @@ impl Scope {
         let DiscoveredResource { spec, sighting, settle_time, .. } = found;
         let feed = sanitize(spec.check.feed().ok_or("it belongs to no feed")?);
         let object = spec.check.document()["object"].as_str().map(sanitize);
+        let runtime = spec.runtime.as_ref().map(|runtime| Box::new(runtime.sanitized()));
         // The decoder rejects the checks of sources, so it validates the other keys with a check that has no keys.
         let check = CheckSpec::new(AgentCheck::NAME, &json!({}), RunsOn::Anywhere);
         // It also rejects the type of a port, which only sources create.
@@ -99,6 +100,7 @@ impl Scope {
         let mut spec =
             self.validate(id, ResourceSpec { check, resource_type, probe_agent: None, ..spec })?;
         spec.resource_type = own_type;
+        spec.runtime = runtime;
         spec.check = CheckSpec::fed(&feed, object.as_deref());
         spec.depends_on.push(agent_id(&self.agent));
         let mut sighting = sighting.sanitized();

@@ -6,11 +6,13 @@ use std::{
 };
 
 use api_types::causes::RecordedChangeView;
+use changes::Target;
 use model::{
     HealthStatus, Resource, ResourceType, WallTime,
     event::{Event, EventKind},
 };
 use raft::{ConfigVersion, MaintenanceView};
+use series::Scope;
 use topology::Topology;
 
 use super::Period;
@@ -22,6 +24,8 @@ const SAMPLING_DELAY_MILLIS: i64 = 30_000;
 /// The kinds of change. If the list is truncated, the last ones are dropped first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum ChangeKind {
+    /// One from [`changes`], which names its kind itself.
+    Stored,
     Rollout,
     Configuration,
     Scaling,
@@ -31,12 +35,13 @@ pub(super) enum ChangeKind {
     Declaration,
 }
 
-struct Change {
+struct Change<'a> {
     at: i64,
     kind: ChangeKind,
     resource_id: Option<String>,
     summary: String,
     related: bool,
+    stored: Option<&'a changes::Change>,
 }
 
 /// The changes of a period.
@@ -46,7 +51,7 @@ pub(super) struct Changes<'a> {
     /// The resources with the symptom and their dependencies, by id.
     related: HashSet<&'a str>,
     related_rows: Vec<&'a Resource>,
-    all: Vec<Change>,
+    all: Vec<Change<'a>>,
 }
 
 impl<'a> Changes<'a> {
@@ -60,8 +65,43 @@ impl<'a> Changes<'a> {
     pub(super) fn add(&mut self, at: i64, kind: ChangeKind, id: &str, summary: String) {
         if self.period.contains(at) {
             let related = self.related.contains(id);
-            self.all.push(Change { at, kind, resource_id: Some(id.to_owned()), summary, related });
+            self.all.push(Change {
+                at,
+                kind,
+                resource_id: Some(id.to_owned()),
+                summary,
+                related,
+                stored: None,
+            });
         }
+    }
+
+    /// Adds a stored change. `alerts` are the labels of an incident's alerts, which need not belong to a resource.
+    pub(super) fn add_stored(&mut self, change: &'a changes::Change, alerts: &[&alerts::Labels]) {
+        let mut summary = change.title.clone();
+        let related = match &change.target {
+            Target::Resource { id, .. } => self.related.contains(id.as_str()),
+            Target::Selector(selector) => {
+                if !selector.is_empty() {
+                    summary.push_str(&format!(" ({selector})"));
+                }
+                let scope = Scope::new(selector);
+                alerts.iter().any(|labels| {
+                    scope.includes(|name| labels.get(name).map_or("", String::as_str))
+                }) || self.related_rows.iter().any(|row| selector.matches(&row.spec.labels))
+            }
+        };
+        if !change.by.is_empty() {
+            summary.push_str(&format!(", by {}", change.by));
+        }
+        self.all.push(Change {
+            at: change.at.0,
+            kind: ChangeKind::Stored,
+            resource_id: change.target.resource_id().map(ToString::to_string),
+            summary,
+            related,
+            stored: Some(change),
+        });
     }
 
     /// Adds events, given oldest first. The pods that a workload created and removed count as one change.
@@ -98,6 +138,7 @@ impl<'a> Changes<'a> {
         match event.kind {
             EventKind::Declared => declaration("was added"),
             EventKind::Removed => declaration("was removed"),
+            EventKind::Changed if event.change.is_some() => None,
             EventKind::Changed => declaration("its declaration changed"),
             EventKind::Action => None,
             EventKind::StatusUpdated => {
@@ -129,6 +170,7 @@ impl<'a> Changes<'a> {
                     version.version
                 ),
                 related: self.related_rows.iter().any(declared),
+                stored: None,
             });
         }
     }
@@ -149,6 +191,7 @@ impl<'a> Changes<'a> {
                 resource_id: None,
                 summary: summary.trim_end_matches(": ").to_owned(),
                 related: self.related_rows.iter().any(covers),
+                stored: None,
             });
         }
     }
@@ -161,18 +204,21 @@ impl<'a> Changes<'a> {
         self.all.truncate(MAX_CHANGES);
         // A flapping check must not push a rollout off the screen.
         self.all.sort_by_key(|one| (!one.related, one.kind >= ChangeKind::Health, Reverse(one.at)));
-        let view = |Change { at, kind, resource_id, summary, related }| RecordedChangeView {
-            at: WallTime(at).to_string(),
-            kind: kind.as_str().to_owned(),
-            resource_id,
-            summary,
-            related,
+        let view = |Change { at, kind, resource_id, summary, related, stored }: Change<'_>| {
+            RecordedChangeView {
+                at: WallTime(at).to_string(),
+                kind: stored.map_or(kind.as_str(), |one| one.kind.as_str()).to_owned(),
+                url: stored.and_then(|one| one.url.clone()),
+                resource_id,
+                summary,
+                related,
+            }
         };
         (self.all.into_iter().map(view).collect(), total)
     }
 }
 
-impl Change {
+impl Change<'_> {
     /// Returns the time from which it may have taken effect. Only a likely cause gets the benefit of the doubt.
     fn earliest_time(&self) -> i64 {
         let is_sampled = matches!(self.kind, ChangeKind::Rollout | ChangeKind::Scaling);
@@ -183,6 +229,7 @@ impl Change {
 impl ChangeKind {
     const fn as_str(self) -> &'static str {
         match self {
+            Self::Stored => "change",
             Self::Rollout => "rollout",
             Self::Configuration => "configuration",
             Self::Scaling => "scaling",

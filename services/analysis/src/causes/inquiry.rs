@@ -5,8 +5,9 @@ use std::collections::{BTreeMap, HashSet};
 use alerts::{HEALTH_ALERT_NAME, NAME};
 use analysis::HOUR;
 use api_types::causes::{CausesView, SuspectView};
+use changes::{Change, INVENTORY, Visibility, newest_first};
 use history::QueryContext;
-use model::{Labels, WallTime, event::Event};
+use model::{Labels, WallTime, change::ROLLOUT, event::Event};
 use raft::{ConfigVersion, MaintenanceView, ReadError, Shards};
 use series::Scope;
 use tokio::time::timeout;
@@ -16,15 +17,18 @@ use super::{
     CausesError, MAX_RANGE, PART_TIMEOUT, Period, Subject,
     changes::Changes,
     events,
+    scraped::Scraped,
     series::{MAX_RESOURCES, Reader},
     subject,
     suspects::Candidates,
     versions,
 };
+use crate::settings::ChosenSeries;
 
 const TOO_MANY_EVENTS: &str =
     "There are too many events, so the oldest are omitted; use a shorter time range.";
-const EXPIRED: &str = "Events are retained for 7 days, so older changes may be missing.";
+const EXPIRED: &str =
+    "Events are retained for 7 days, so older changes of health and declarations may be missing.";
 const NO_QUORUM: &str = "Configuration versions and maintenance windows are unavailable.";
 const FOREIGN_CAUSE: &str = "The cause is a resource outside your scope.";
 const NO_CHANGE: &str = "No change was recorded in this period.";
@@ -41,6 +45,7 @@ pub(super) struct Inquiry {
     configurations: Vec<ConfigVersion>,
     windows: Vec<MaintenanceView>,
     notes: Vec<&'static str>,
+    chosen: Vec<ChosenSeries>,
 }
 
 impl Inquiry {
@@ -49,6 +54,7 @@ impl Inquiry {
         scope: Scope,
         subject: Subject,
         period: Period,
+        chosen: Vec<ChosenSeries>,
     ) -> Result<Self, ReadError> {
         let (mut events, is_complete) = events::read(&shards, period).await?;
         events.retain(|event| is_in_scope(&shards, &scope, event));
@@ -64,7 +70,7 @@ impl Inquiry {
         let (configurations, mut windows) =
             read.map(|(versions, windows)| (versions, windows.value)).unwrap_or_default();
         windows.retain(|window| window.within.implies(scope.selector()));
-        Ok(Self { shards, scope, subject, period, events, configurations, windows, notes })
+        Ok(Self { shards, scope, subject, period, events, configurations, windows, notes, chosen })
     }
 
     /// Builds the response, except for similar incidents. It must run on a blocking thread.
@@ -85,12 +91,17 @@ impl Inquiry {
             notes.push(FOREIGN_CAUSE.to_owned());
         }
         // Suspects go first, because the search for changes reads all resources, and may use up the time.
-        let mut suspects =
-            self.candidates(&topology, &related).rank(&symptoms, reader.as_ref(), &mut notes);
+        let mut candidates = self.candidates(&topology, &related);
+        if let Some(reader) = reader.as_ref().filter(|_| !related.is_empty()) {
+            candidates.scraped =
+                Scraped::read(reader, &topology, &related, &self.chosen, &mut notes);
+        }
+        let mut suspects = candidates.rank(&symptoms, reader.as_ref(), &mut notes);
         suspects.retain(|suspect| !self.only_repeats_alert(suspect));
         notes.extend(suspects.is_empty().then(|| NO_SUSPECT.to_owned()));
+        let stored = self.stored_changes();
         let (changes, total_changes) =
-            self.changes(&topology, &related, reader.as_ref()).into_views();
+            self.changes(&topology, &related, &stored, reader.as_ref()).into_views();
         notes.extend((total_changes == 0).then(|| NO_CHANGE.to_owned()));
         notes.extend(reader.into_iter().flat_map(Reader::into_notes));
         Ok(CausesView {
@@ -130,19 +141,37 @@ impl Inquiry {
         }
     }
 
+    fn stored_changes(&self) -> Vec<Change> {
+        let mut visibility = Visibility::new(&self.shards, self.scope.selector());
+        let all = newest_first(&self.shards, WallTime(self.period.from)..=WallTime(self.period.to));
+        all.filter(|one| one.kind != INVENTORY && visibility.includes(one)).collect()
+    }
+
     fn changes<'a>(
         &self,
         topology: &'a Topology,
         related: &[usize],
+        stored: &'a [Change],
         reader: Option<&Reader<'_>>,
     ) -> Changes<'a> {
         let mut changes = Changes::new(topology, related, self.period);
+        let alerts: Vec<_> = match &self.subject {
+            Subject::Incident(incident) => incident.alerts.iter().map(|one| &one.labels).collect(),
+            Subject::Resource(_) | Subject::Everything => Vec::new(),
+        };
+        for change in stored {
+            changes.add_stored(change, &alerts);
+        }
         changes.add_events(&self.events);
         changes.add_configurations(&self.configurations);
         changes.add_windows(&self.windows);
         let Some(reader) = reader else { return changes };
         // A new version comes with an event: a changed label, or new pods.
-        let with_events = distinct(self.with_events(topology));
+        let mut with_events = distinct(self.with_events(topology));
+        // The history shows the rollouts that no shard detects, such as those of custom controllers.
+        let rollouts = stored.iter().filter(|one| one.kind == ROLLOUT);
+        let recorded: HashSet<_> = rollouts.filter_map(|one| one.target.resource_id()).collect();
+        with_events.retain(|at| !recorded.contains(topology.rows[*at].id()));
         let is_related: HashSet<&usize> = related.iter().collect();
         let (own, others): (Vec<usize>, Vec<usize>) =
             with_events.iter().partition(|at| is_related.contains(at));

@@ -12,6 +12,7 @@ use topology::Topology;
 
 use super::{
     Period,
+    scraped::Scraped,
     series::{MAX_RESOURCES, Reader},
     subject::dependencies,
 };
@@ -28,6 +29,7 @@ pub(super) struct Candidates<'a> {
     positions: Vec<usize>,
     /// The worst problem of each resource in the period, by its position in the topology.
     problems: HashMap<usize, Problem>,
+    pub(super) scraped: Scraped,
 }
 
 struct Problem {
@@ -56,7 +58,7 @@ impl<'a> Candidates<'a> {
                 problems.insert(at, problem);
             }
         }
-        Self { topology, positions, problems }
+        Self { topology, positions, problems, scraped: Scraped::default() }
     }
 
     /// Ignores problems from before the period, which nothing ties to it, and prefers the earliest of the others.
@@ -143,6 +145,7 @@ impl<'a> Candidates<'a> {
                 short.push(row.id());
             }
             component.metrics = metrics.into_iter().flatten().collect::<Vec<Metric>>();
+            component.metrics.extend(self.scraped.unusual(*at, onset));
         }
         if let [first, others @ ..] = short.as_slice() {
             let more = if others.is_empty() {
@@ -153,7 +156,7 @@ impl<'a> Candidates<'a> {
             notes.push(format!(
                 "There is too little history to know the usual metrics of {first}{more}."
             ));
-        } else if components.iter().all(|one| one.metrics.is_empty()) {
+        } else if self.scraped.is_empty() && components.iter().all(|one| one.metrics.is_empty()) {
             notes.push(NO_METRICS.to_owned());
         }
         if self.positions.len() > MAX_RESOURCES {

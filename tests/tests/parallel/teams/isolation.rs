@@ -19,13 +19,14 @@ use super::{
 
 const PUSHED: &str = "/api/v1/query?query=pushed";
 /// Reads in which each team must find its own data. Without them, a service that returns nothing would pass.
-const CONTROLS: [&str; 25] = [
+const CONTROLS: [&str; 30] = [
     "/api/v2/alerts",
     "/api/v2/alerts/groups",
     "/api/v2/receivers",
     "/api/v2/silences",
     "/api/v1/alerts",
     "/api/v1/incidents",
+    "/api/v1/log-stores",
     "/api/v1/rules",
     "/api/v1/rule-groups",
     PUSHED,
@@ -33,13 +34,17 @@ const CONTROLS: [&str; 25] = [
     "/api/v1/label/team/values",
     "/api/v1/metadata",
     "/federate?match[]=queue_length",
+    "/api/v1/changes",
     "/api/v1/dashboards",
     "/api/v1/receivers",
     "/api/v1/secrets",
+    "/api/v1/scrape-jobs",
+    "/api/v1/targets",
     "/api/v1/schedules",
     "/api/v1/on-call",
     "/api/v1/status-pages",
     "/api/v1/objectives",
+    "/api/v1/profiles",
     "/api/v1/uptime/summary",
     "/api/v1/action-runs",
     "/api/v1/infrastructure/maintenance",
@@ -59,6 +64,11 @@ struct Site {
 fn file(grpc: u16, mock: &Receiver, yaml: &str) -> Config {
     let webhook = json!({"url": format!("{}/action", mock.url)});
     let action = json!({"name": "restart", "selector": "team", "mode": "approve", "verify": "0s", "webhook": webhook});
+    let stores = [ALPHA, BETA].map(|team| {
+        json!({"name": format!("{team}-logs"), "type": "vlogs", "url": format!("{}/logs", mock.url),
+            "scope": format!("team={team}"), "lines": [r#""${labels.team}""#]})
+    });
+    let yaml = format!("history: {}\n{yaml}", json!({"log_stores": stores}));
     config(&format!("actions: [{action}]\nanalysis: {{ interval: 1s, cpu_percent: 100 }}\n{yaml}"))
         .grpc(grpc)
 }
@@ -135,6 +145,7 @@ async fn check_controls(observer: &mut Observer<'_>, (alpha, beta): (&Team, &Tea
 async fn snapshot(team: &Team) -> Result<Vec<(String, Value)>> {
     let mut documents = COLLECTIONS.map(|collection| team.object_path(collection)).to_vec();
     documents.extend([
+        "/api/v1/changes".to_owned(),
         team.object_path("schedules") + "/overrides",
         format!("/api/v1/infrastructure/maintenance/{}", team.object("maintenance")),
         format!("/api/v2/silence/{}", team.assigned.silence),

@@ -8,7 +8,7 @@ use super::{Caller, HOOK, WAIT, hours_from_now, is_notified, items, start_mock, 
 
 pub(super) const RESOURCES: &str = "/api/v1/infrastructure/resources";
 /// The collections below `/api/v1/` in which a team has a named object. An object refers only to earlier ones.
-pub(super) const COLLECTIONS: [&str; 7] = [
+pub(super) const COLLECTIONS: [&str; 9] = [
     "secrets",
     "receivers",
     "schedules",
@@ -16,6 +16,8 @@ pub(super) const COLLECTIONS: [&str; 7] = [
     "dashboards",
     "status-pages",
     "rule-groups",
+    "profiles",
+    "scrape-jobs",
 ];
 
 pub(super) struct Team {
@@ -34,6 +36,7 @@ pub(super) struct AssignedIds {
     pub(super) action_run: String,
     status_incident: String,
     shift_override: String,
+    change: String,
 }
 
 impl Team {
@@ -72,9 +75,11 @@ impl Team {
             "incidents" | "incident" | "acknowledge" => self.assigned.incidents.clone(),
             "status-incidents" => vec![self.assigned.status_incident.clone()],
             "overrides" => vec![self.assigned.shift_override.clone()],
+            "changes" => vec![self.assigned.change.clone()],
             "silence" => vec![self.assigned.silence.clone()],
             "action-runs" => vec![self.assigned.action_run.clone()],
             "clusters" | "cluster" | "cluster_id" => vec![self.object("cluster")],
+            "log-stores" => vec![self.object("logs")],
             "namespace" => vec![self.object("space")],
             "labels" | "selector" => vec![format!("team={name}")],
             "owner" => vec![name.to_owned()],
@@ -107,6 +112,12 @@ impl Team {
                 "reason": name, "starts_at": hours_from_now(5).to_string(), "ends_at": hours_from_now(6).to_string()}),
             "routing/preview" => json!({"items": [{"labels": {"alertname": "Backlog"}},
                 {"resource": {"type": "SERVICE", "name": name}}]}),
+            "checks/exporter" => json!({"type": "ENDPOINT", "name": name, "labels": {"team": name},
+                "check": {"http": {"url": format!("{}/metrics", self.mock.url)}}}),
+            "scrape-jobs/{name}" => {
+                json!({"scrape_interval": "1d", "bearer_token_secret": self.object("secrets"),
+                "static_configs": [{"targets": [self.mock.url.trim_start_matches("http://")]}]})
+            }
             "checks/guess" => json!({"target": self.mock.url}),
             "secrets/{name}" => {
                 json!({"value": self.object("password"), "origins": [self.mock.url]})
@@ -120,8 +131,9 @@ impl Team {
             }
             "schedules/{name}/overrides" => json!({"receiver": self.object("receivers"),
                 "from": hours_from_now(1).to_string(), "to": hours_from_now(2).to_string()}),
+            "profiles/{name}" => json!({"adjusts": "node", "limits": {"cpu_percent": 50}}),
             "objectives/{name}" => json!({"target_percent": 99}),
-            "dashboards/{name}" => json!({"title": name}),
+            "dashboards/{name}" | "changes" => json!({"title": name}),
             "status-pages/{name}" => json!({"title": name, "selector": format!("team={name}")}),
             "status-pages/{name}/incidents" | "status-pages/{name}/incidents/{id}/updates" => {
                 json!({"title": name, "message": name})
@@ -199,12 +211,14 @@ impl Team {
         let notice = self.post("status-pages/{name}/incidents", &notices).await?;
         let silence = self.post("/api/v2/silences", "/api/v2/silences").await?;
         let runs = self.post("actions/{name}/runs", "/api/v1/actions/restart/runs").await?;
+        let change = self.post("changes", "/api/v1/changes").await?;
         self.assigned = AssignedIds {
             incidents: Vec::new(),
             silence: text_of(&silence["silenceID"]),
             action_run: text_of(&runs["items"][0]["id"]),
             status_incident: text_of(&notice["id"]),
             shift_override: text_of(&shift_override["id"]),
+            change: text_of(&change["id"]),
         };
         Ok(())
     }

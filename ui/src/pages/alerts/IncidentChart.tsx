@@ -4,7 +4,7 @@ import { useMemo } from "react";
 import { Link } from "wouter";
 import { get, INFRASTRUCTURE } from "../../api/client";
 import { MAX_SERIES, type QueryResult, type TimeRange } from "../../api/promql";
-import type { IncidentRule } from "../../api/schemas";
+import type { IncidentRule, LogVolume } from "../../api/schemas";
 import type { Incident, Labels, Resource } from "../../api/types";
 import { useQuery } from "../../api/useQuery";
 import { now } from "../../base/clock";
@@ -14,6 +14,7 @@ import { buildUrl, encodeSegment } from "../../base/url";
 import { Chart } from "../../components/Chart";
 import { Axis, HealthTimeline, useTimeline } from "../../components/HealthTimeline";
 import { ResourceLink } from "../../components/health";
+import { LOG_REFRESH_SECONDS } from "../../components/Logs";
 import { Hint, QueryView } from "../../components/layout";
 import type { Line } from "../../components/lines";
 import { MissingSamples } from "../../components/Result";
@@ -88,9 +89,23 @@ async function loadCondition(incident: Incident, rule: IncidentRule, signal: Abo
   };
 }
 
+/** Returns the number of lines that a rule on a log store selects, with a point at the end of each step. */
+async function loadLogVolume({ id }: Incident, signal: AbortSignal): Promise<Condition> {
+  const { from, step_seconds: step, counts } = await get<LogVolume>(`/api/v1/incidents/${id}/log-volume`, signal);
+  const start = Date.parse(from);
+  const period = { from: start, to: start + counts.length * step * 1000 };
+  const points = counts.map((lines, index): [number, number] => [start / 1000 + (index + 1) * step, lines]);
+  // An unfinished step would look like a recovery.
+  if (period.to > now()) points.pop();
+  const labels = { __name__: `Lines per ${formatDuration(step * 1000)}` };
+  return { values: { series: [{ labels, points }], step, period, warnings: [] } };
+}
+
 function RuleChart({ incident, rule }: { incident: Incident; rule: IncidentRule }) {
-  const load = (signal: AbortSignal) => loadCondition(incident, rule, signal);
-  const query = useQuery(`incident ${incident.id} ${rule.expr}`, REFRESH_SECONDS, { load });
+  const load = (signal: AbortSignal) =>
+    rule.is_on_logs ? loadLogVolume(incident, signal) : loadCondition(incident, rule, signal);
+  const seconds = rule.is_on_logs ? LOG_REFRESH_SECONDS : REFRESH_SECONDS;
+  const query = useQuery(`incident ${incident.id} ${rule.expr}`, seconds, { load });
   const firing = useFiring(incident, query.data?.values.period.to);
   const period = periodParams(periodAround(incident, rule.for_seconds * 1000));
   return (
@@ -108,7 +123,7 @@ function RuleChart({ incident, rule }: { incident: Incident; rule: IncidentRule 
             Rule {rule.name}
           </Link>
         )}
-        <Link href={buildUrl("/explore", { expr: rule.expr, ...period })}>Open in Explore</Link>
+        {!rule.is_on_logs && <Link href={buildUrl("/explore", { expr: rule.expr, ...period })}>Open in Explore</Link>}
       </div>
     </>
   );
@@ -158,6 +173,7 @@ function ResourceHistory({ incident, resource }: { incident: Incident; resource:
           lines={lines}
           period={fitPeriod(period, starts)}
           unit={unitOf(name)}
+          resourceId={resource.resource_id}
           limits={{ WARNING: warning, CRITICAL: critical }}
           overlay={overlay}
         />

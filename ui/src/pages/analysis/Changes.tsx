@@ -7,6 +7,7 @@ import { DAY } from "../../components/analysis/describe";
 import { ResourceLink } from "../../components/health";
 import { Card, Hint, QueryView } from "../../components/layout";
 import { periodParams, useTimeRange } from "../../components/timeRange";
+import { ChangeLog } from "./ChangeLog";
 
 /** The longest range that the node examines. */
 const MAX_RANGE = 7 * DAY;
@@ -33,9 +34,12 @@ export function Changes() {
     </>
   );
   return (
-    <Card title="What changed?" tools={subject}>
-      {to - from > MAX_RANGE + 1000 && <Hint>Only the last 7 days of this time range are examined.</Hint>}
-      <QueryView query={query}>{(causes) => <Causes causes={causes} />}</QueryView>
-    </Card>
+    <>
+      <ChangeLog />
+      <Card title="What changed?" tools={subject}>
+        {to - from > MAX_RANGE + 1000 && <Hint>Only the last 7 days of this time range are examined.</Hint>}
+        <QueryView query={query}>{(causes) => <Causes causes={causes} />}</QueryView>
+      </Card>
+    </>
   );
 }

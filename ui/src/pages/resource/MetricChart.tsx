@@ -27,7 +27,7 @@ export function MetricChart({ id, metric, anomalies, ...chart }: Props) {
   }, [bands, anomalies, metric]);
   return (
     <div ref={place}>
-      <Chart {...chart} overlay={overlay} zoom={time.setAbsolute} />
+      <Chart {...chart} overlay={overlay} resourceId={id} zoom={time.setAbsolute} />
     </div>
   );
 }

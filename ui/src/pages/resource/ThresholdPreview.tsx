@@ -79,7 +79,7 @@ function verdict(firings: Firing[], { points }: Line, limit: Threshold): string 
 function Replay({ resource, metric, limit, staleAfter, history }: Props & { history: QueryResult }) {
   const maxGap = Math.max(STEP_SECONDS * 1.5, (parseDuration(staleAfter) ?? 0) / 1000);
   const lines: [Line] = useMemo(
-    () => [{ name: metric, points: history.series[0]?.points ?? [], maxGap }],
+    () => [{ name: metric, labels: history.series[0]?.labels, points: history.series[0]?.points ?? [], maxGap }],
     [metric, history, maxGap],
   );
   const [line] = lines;

@@ -161,6 +161,7 @@ async fn declare(shards: &Shards, number: usize) -> Result<(), CliError> {
         probe_agent: None,
         depends_on_any: Vec::new(),
         skips_confirmation: false,
+        runtime: None,
         policy: Policy {
             failures: 1,
             successes: 1,

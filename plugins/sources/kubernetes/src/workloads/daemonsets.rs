@@ -2,10 +2,10 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use model::{Metrics, ResourceType, WallTime, observation::Fault};
+use model::{Metrics, ResourceType, WallTime, change::Runtime, observation::Fault};
 use serde::Deserialize;
 
-use super::{Faults, Workload, placement::Placement, replicas::Replicas, template::Metadata};
+use super::{Faults, Workload, placement::Placement, replicas::Replicas, template::Template};
 use crate::{
     ApiResource, ClusterState, Evaluation, Kind, Name, Object, Scope, nodes::Node, pods::Pod,
     selection::PodTemplate, times::minutes,
@@ -27,14 +27,7 @@ pub(crate) struct DaemonSet {
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default)]
 struct Spec {
-    template: Template,
-}
-
-#[derive(Debug, Clone, Default, Deserialize)]
-#[serde(default)]
-struct Template {
-    metadata: Metadata,
-    spec: Placement,
+    template: Template<Placement>,
 }
 
 #[derive(Debug, Clone, Default, Deserialize)]
@@ -72,8 +65,12 @@ impl Kind for DaemonSet {
         false
     }
 
+    fn runtime(&self) -> Option<Box<Runtime>> {
+        self.spec.template.runtime.clone()
+    }
+
     fn pod_template(set: &Object<Self>) -> Option<PodTemplate<'_>> {
-        set.spec.template.metadata.pods(set.status.desired_number_scheduled)
+        set.spec.template.pods(set.status.desired_number_scheduled)
     }
 
     fn faults(set: &Object<Self>, cluster_state: &ClusterState, now: WallTime) -> Faults {

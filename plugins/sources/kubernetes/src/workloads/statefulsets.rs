@@ -1,6 +1,6 @@
 //! StatefulSets.
 
-use model::{Metrics, Millis, ResourceType, WallTime, observation::Fault};
+use model::{Metrics, Millis, ResourceType, WallTime, change::Runtime, observation::Fault};
 use serde::Deserialize;
 
 use super::{
@@ -84,6 +84,10 @@ impl Kind for StatefulSet {
 
     fn affects_referrers(previous: Option<&Object<Self>>, now: Option<&Object<Self>>) -> bool {
         replicas::affects_referrers(previous, now, |one| one.replicas())
+    }
+
+    fn runtime(&self) -> Option<Box<Runtime>> {
+        self.spec.template.runtime.clone()
     }
 
     fn pod_template(set: &Object<Self>) -> Option<PodTemplate<'_>> {

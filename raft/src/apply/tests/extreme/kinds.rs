@@ -3,7 +3,7 @@
 use crate::command::Command;
 
 /// Number of command kinds. Add new ones to [`super::Any::command`] too.
-pub(super) const KINDS: u8 = 46;
+pub(super) const KINDS: u8 = 47;
 
 pub(super) fn kind(command: &Command) -> u8 {
     match command {
@@ -53,5 +53,6 @@ pub(super) fn kind(command: &Command) -> u8 {
         Command::SetFencedMaintenance { .. } => 43,
         Command::RecordAttempt(_) => 44,
         Command::ExpireAudit { .. } => 45,
+        Command::ReportChange(..) => 46,
     }
 }

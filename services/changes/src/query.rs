@@ -1,0 +1,58 @@
+//! Reads changes from the local replica, which also works without a quorum.
+
+use std::{collections::HashMap, ops::RangeInclusive, sync::Arc};
+
+use model::{Resource, WallTime, selector::Selector};
+use raft::Shards;
+
+use crate::{CHANGES, Change, INVENTORY, Target, change::Header};
+
+/// Returns the changes of a period, in descending order of time and id.
+pub fn newest_first(
+    shards: &Shards,
+    period: RangeInclusive<WallTime>,
+) -> impl Iterator<Item = Change> + use<> {
+    let all = CHANGES.records(shards, "").into_iter();
+    let dated = all.filter_map(|record| Some((Header::of(&record)?.at, record)));
+    let mut found: Vec<_> = dated.filter(move |(at, _)| period.contains(at)).collect();
+    found.sort_by_key(|(at, _)| *at);
+    found.into_iter().rev().filter_map(|(_, record)| record.decode().ok())
+}
+
+/// Decides which changes concern a scope. It may read all resources, so it belongs on a blocking thread.
+pub struct Visibility<'a> {
+    shards: &'a Shards,
+    scope: &'a Selector,
+    /// The resources in the scope, once they were needed.
+    resources: Option<Vec<Arc<Resource>>>,
+    /// The result for each selector, because a pipeline uses the same one many times.
+    overlaps: HashMap<String, bool>,
+}
+
+impl<'a> Visibility<'a> {
+    /// Starts with an empty cache.
+    #[must_use]
+    pub fn new(shards: &'a Shards, scope: &'a Selector) -> Self {
+        Self { shards, scope, resources: None, overlaps: HashMap::new() }
+    }
+
+    /// Returns true if a change is within the scope, is for everything, or selects a resource in the scope. An
+    /// inventory summary must be that of the scope itself.
+    pub fn includes(&mut self, change: &Change) -> bool {
+        let is_within = change.target.is_within(self.scope);
+        let Target::Selector(selector) = &change.target else { return is_within };
+        if change.kind == INVENTORY {
+            return is_within && self.scope.implies(selector);
+        }
+        is_within || self.scope.implies(selector) || self.overlaps(selector)
+    }
+
+    fn overlaps(&mut self, selector: &Selector) -> bool {
+        let resources = self.resources.get_or_insert_with(|| {
+            let all = self.shards.shard_ids().flat_map(|shard| self.shards.resources(shard));
+            all.filter(|row| self.scope.matches(&row.spec.labels)).collect()
+        });
+        let search = || resources.iter().any(|row| selector.matches(&row.spec.labels));
+        *self.overlaps.entry(selector.to_string()).or_insert_with(search)
+    }
+}
