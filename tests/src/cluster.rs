@@ -312,7 +312,9 @@ pub fn is_formed(cluster_status: &Value, voters: usize) -> Result<()> {
     let shards = cluster_status["shards"].as_array().context("no shards")?;
     for group in shards.iter().chain([&cluster_status["meta"]]) {
         let has = group["voters"].as_array().map_or(0, Vec::len);
-        ensure!(has == voters && !group["leader"].is_null(), "{group}");
+        // From five nodes on, `meta` has five voters.
+        let is_wide_meta = has == 5 && *group == cluster_status["meta"];
+        ensure!((has == voters || is_wide_meta) && !group["leader"].is_null(), "{group}");
     }
     let nodes = cluster_status["nodes"].as_array().context("no nodes")?;
     for node in nodes {
