@@ -19,6 +19,7 @@ use model::{
     kind::{FileContent, Key, PATH, Table, ValueType},
 };
 use serde_json::{Value, json};
+use tail::files::resolve;
 
 use crate::kinds::KINDS;
 
@@ -29,7 +30,10 @@ const LISTS: [&str; 3] = ["files", "sockets", "libraries"];
 pub(crate) const KEY: Key = Key::new(
     "allow",
     ValueType::Object(&[
-        Key::new("files", PATHS, "Files that checks may read, or their directories."),
+        logs::FILES,
+        logs::JOURNAL,
+        logs::JOURNAL_DIRECTORY,
+        logs::SYSLOG,
         Key::new("sockets", PATHS, "Unix sockets that sources may use, or their directories."),
         Key::new("libraries", PATHS, "Shared libraries that sources may load."),
         Key::new("queries", ValueType::Bool, "Allow the `queries` of database checks."),
@@ -44,6 +48,8 @@ type Listed = (&'static str, PathBuf);
 pub(crate) struct AllowList {
     paths: Vec<Listed>,
     queries: bool,
+    /// A `log` check verifies these itself, for each file that its patterns match.
+    pub(crate) logs: logs::Allow,
     /// The entries of sections such as `commands`.
     entries: BTreeSet<(&'static str, String)>,
     file: PathBuf,
@@ -68,11 +74,18 @@ impl AllowList {
             .iter()
             .flat_map(|(section, entries)| entries.keys().map(|name| (*section, name.clone())));
         let paths = LISTS.into_iter().flat_map(list).collect();
-        Self { paths, queries: table.value("queries"), entries: entries.collect(), file }
+        let logs = logs::Allow::decode(table);
+        Self { paths, logs, queries: table.value("queries"), entries: entries.collect(), file }
     }
 
     pub(crate) fn access(self: &Arc<Self>, check: &CheckSpec) -> Access {
         Access { list: Arc::clone(self), paths: self.paths_to_verify(check) }
+    }
+
+    /// Returns the permissions for reading the files that a scrape job names.
+    pub(crate) fn files(self: &Arc<Self>, files: Vec<PathBuf>) -> Access {
+        let paths = files.into_iter().map(|path| ("files", path)).collect();
+        Access { list: Arc::clone(self), paths: require_plain(paths) }
     }
 
     fn paths_to_verify(&self, check: &CheckSpec) -> Result<Vec<Listed>, String> {
@@ -86,12 +99,7 @@ impl AllowList {
             return Err(self.rejection("allow: { queries: true }"));
         }
         let paths = named_paths(check);
-        match paths.iter().find(|(_, path)| !is_plain(path)) {
-            Some((_, path)) => Err(format!(
-                "an agent opens only absolute paths without `..`; change {path:?} in the declaration"
-            )),
-            None => Ok(paths),
-        }
+        require_plain(paths)
     }
 
     /// Blocks on the file system.
@@ -122,6 +130,15 @@ impl Access {
     }
 }
 
+fn require_plain(paths: Vec<Listed>) -> Result<Vec<Listed>, String> {
+    match paths.iter().find(|(_, path)| !is_plain(path)) {
+        Some((_, path)) => Err(format!(
+            "an agent opens only absolute paths without `..`; change {path:?} in the declaration"
+        )),
+        None => Ok(paths),
+    }
+}
+
 fn named_paths(check: &CheckSpec) -> Vec<Listed> {
     let mut paths = Vec::new();
     KINDS.files(&mut check.clone(), |pointer, content, path| {
@@ -146,14 +163,4 @@ fn has_code(check: &CheckSpec) -> bool {
 
 fn is_plain(path: &Path) -> bool {
     path.is_absolute() && path.components().all(|part| part != Component::ParentDir)
-}
-
-/// Resolves the symbolic links in the part of a path that exists.
-fn resolve(path: &Path) -> PathBuf {
-    let resolved = |head: &Path| {
-        let mut resolved = head.canonicalize().ok()?;
-        resolved.extend(path.strip_prefix(head).ok()?);
-        Some(resolved)
-    };
-    path.ancestors().find_map(resolved).unwrap_or_else(|| path.to_owned())
 }

@@ -53,6 +53,11 @@ impl Assignments {
         }
     }
 
+    /// Returns the settings in effect.
+    pub(crate) fn context(&self) -> Arc<Context> {
+        Arc::clone(&self.context.lock())
+    }
+
     /// Returns the actions of the settings in effect.
     pub(crate) fn actions(&self) -> Arc<Actions> {
         Arc::clone(&self.context.lock().actions)

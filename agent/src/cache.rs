@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 
+use endpoint::scrape::AgentJob;
 use link::protocol::Assignment;
 use model::{ResourceId, diagnosis::Diagnosis};
 use serde::{Deserialize, Serialize};
@@ -24,6 +25,7 @@ pub(crate) struct Cached {
     pub(crate) servers: Vec<String>,
     pub(crate) clock: Option<Reading>,
     pub(crate) assignments: Vec<Assignment>,
+    pub(crate) scrapes: Vec<AgentJob>,
     /// The state of the checks, such as the mounts that a host had before its reboot.
     pub(crate) diagnoses: BTreeMap<ResourceId, Diagnosis>,
 }

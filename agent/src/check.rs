@@ -9,6 +9,7 @@ mod tests;
 
 use std::{sync::Arc, time::Duration};
 
+use client::secrets::Secret;
 use kit::{Probe, ProbeResult, Probes, source::Listener};
 use model::{Miss, ResourceSpec};
 use tokio::{
@@ -21,6 +22,7 @@ use tokio::{
     time::{Instant, sleep_until},
 };
 
+pub(crate) use self::attempt::about_agent;
 use self::{attempt::Attempt, schedule::Schedule};
 use crate::{
     actions::Actions,
@@ -41,6 +43,7 @@ pub(crate) struct Context {
     pub(crate) actions: Arc<Actions>,
     pub(crate) probes: Probes,
     pub(crate) allow: Arc<AllowList>,
+    pub(crate) secrets: Vec<(String, Secret)>,
     pub(crate) recorder: Arc<Recorder>,
     pub(crate) diagnoses: Arc<Diagnoses>,
     pub(crate) permits: Semaphore,
@@ -120,13 +123,13 @@ async fn serve(
             biased;
             Some(request) = queue.recv() => {
                 let at = schedule.requested(request.at);
-                let result = attempt.run(request.limit).await;
+                let result = attempt.run(request.limit, Delivery::Sent).await;
                 attempt.record(&result, at, Delivery::Sent);
                 let _ = request.response.send(result);
             }
             () = sleep_until(schedule.overdue_at()) => {
                 let at = schedule.overdue(Instant::now());
-                let result = attempt.run(attempt.spec.timeout.as_duration()).await;
+                let result = attempt.run(attempt.spec.timeout.as_duration(), Delivery::Unsent).await;
                 attempt.record(&result, at, Delivery::Unsent);
                 // A request that was only late shares this run.
                 if let Ok(request) = queue.try_recv() {

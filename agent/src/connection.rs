@@ -117,6 +117,7 @@ impl<'a> Connector<'a> {
             if is_permanent {
                 self.is_rejected = true;
                 self.agent.assign(Vec::new());
+                self.agent.assign_scrapes(Vec::new());
             }
             if is_permanent || was_connected {
                 break;

@@ -20,6 +20,7 @@ mod outbox;
 mod recorder;
 mod reload;
 mod run;
+mod scrape;
 mod series;
 mod servers;
 mod session;

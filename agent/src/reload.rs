@@ -5,6 +5,7 @@
 use std::{convert::Infallible, path::Path, sync::Arc};
 
 use kit::{Probes, Shared, action::ActionContext};
+use logs::{Logs, OwnChecks, Purpose};
 use tokio::{signal::unix::Signal, sync::Semaphore, task::spawn_blocking};
 use tracing::{error, info};
 
@@ -25,6 +26,7 @@ pub(crate) struct Loader {
     pub(crate) store: OutboxStore,
     pub(crate) recorder: Arc<Recorder>,
     pub(crate) diagnoses: Arc<Diagnoses>,
+    pub(crate) logs: Arc<Logs>,
     /// The digest of the settings in effect.
     pub(crate) digest: String,
 }
@@ -41,10 +43,12 @@ impl Loader {
             diagnoses: Some(diagnoses.clone()),
         };
         let context = ActionContext { client: Arc::clone(&shared.client) };
+        self.logs.configure(settings.allow.logs.clone(), OwnChecks::default());
         Ok(Context {
             actions: Arc::new(Actions { entries: settings.actions, context }),
-            probes: Probes::new(shared, CHECKS),
+            probes: self.logs.serve(Probes::new(shared, CHECKS), Purpose::Health),
             allow: Arc::new(settings.allow),
+            secrets: settings.secrets,
             recorder: Arc::clone(&self.recorder),
             diagnoses,
             permits: Semaphore::new(MAX_CONCURRENT_CHECKS),
@@ -81,6 +85,7 @@ impl Loader {
         }
         let (digest, spool_bytes) = (settings.digest.clone(), settings.spool_bytes);
         agent.assignments.restart(self.context(settings)?);
+        agent.scraper.restart(&agent.cache.get().scrapes);
         agent.outbox.resize(spool_bytes);
         self.digest = digest;
         Ok(true)

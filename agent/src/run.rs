@@ -22,6 +22,7 @@ use crate::{
     outbox::Outbox,
     recorder::Recorder,
     reload::Loader,
+    scrape::Scraper,
     series::OutboxStore,
     session::Agent,
     settings::Settings,
@@ -80,6 +81,7 @@ async fn run_until_stopped(args: &Args) -> Result<(), Error> {
     };
     diagnoses.save(&agent.cache);
     agent.assignments.replace(&[], false);
+    agent.scraper.replace(&[]);
     agent.disconnected();
     agent.outbox.close().await;
     drop(agent);
@@ -114,6 +116,7 @@ fn start(
         store: OutboxStore { clock: clock.clone(), outbox: outbox.clone() },
         recorder: Arc::clone(&recorder),
         diagnoses: Arc::new(Diagnoses::restore(&cache.get())),
+        logs: logs::Logs::open(&directory.join("logs")),
         digest: settings.digest.clone(),
     };
     let assignments = Arc::new(Assignments::new(loader.context(settings).map_err(Error::System)?));
@@ -125,7 +128,9 @@ fn start(
         );
     }
     assignments.replace(&cache.get().assignments, false);
-    Ok((Agent { clock, cache, outbox, recorder, assignments }, loader))
+    let scraper = Arc::new(Scraper::new(Arc::clone(&assignments), loader.store.clone()));
+    scraper.replace(&cache.get().scrapes);
+    Ok((Agent { clock, cache, outbox, recorder, assignments, scraper }, loader))
 }
 
 fn cannot_start(error: impl std::fmt::Display) -> Error {

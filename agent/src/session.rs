@@ -4,6 +4,7 @@
 
 use std::{panic::AssertUnwindSafe, sync::Arc};
 
+use endpoint::scrape::AgentJob;
 use futures_util::FutureExt;
 use kit::action::ActionError;
 use link::{
@@ -20,6 +21,7 @@ use crate::{
     clock::Clock,
     outbox::Outbox,
     recorder::Recorder,
+    scrape::Scraper,
 };
 
 /// Maximum number of requests in progress.
@@ -36,6 +38,7 @@ pub(crate) struct Agent {
     pub(crate) outbox: Outbox,
     pub(crate) recorder: Arc<Recorder>,
     pub(crate) assignments: Arc<Assignments>,
+    pub(crate) scraper: Arc<Scraper>,
 }
 
 /// The reason that a connection failed or ended.
@@ -63,6 +66,12 @@ impl Agent {
             info!("checks and sources assigned: {}", assignments.len());
         }
         self.cache.update(|cached| cached.assignments = assignments);
+    }
+
+    /// Scrapes exactly these targets, and stores them for the next start.
+    pub(crate) fn assign_scrapes(&self, jobs: Vec<AgentJob>) {
+        self.scraper.replace(&jobs);
+        self.cache.update(|cached| cached.scrapes = jobs);
     }
 
     /// Records the results in doubt, and stores the offset of the system's clock, which may have been corrected.
@@ -133,6 +142,7 @@ async fn read(
         match message {
             FromNode::Welcome { now, servers } => agent.welcomed(now, servers),
             FromNode::Assign(assignments) => agent.assign(assignments),
+            FromNode::AssignScrapes(jobs) => agent.assign_scrapes(jobs),
             FromNode::Ack(number) => agent.outbox.ack(number),
             FromNode::Request(number, _) if tasks.len() >= MAX_REQUESTS => {
                 let busy = format!("the agent has {MAX_REQUESTS} requests in progress");
@@ -155,6 +165,7 @@ async fn read(
 fn respond(agent: &Agent, request: Request) -> impl Future<Output = Response> + use<> {
     let (assignments, outbox) = (Arc::clone(&agent.assignments), agent.outbox.clone());
     let clock = agent.clock.clone();
+    let scraper = Arc::clone(&agent.scraper);
     async move {
         let discovery = |source: &model::ResourceId| {
             let found = assignments.get(source).and_then(|check| check.discovery.clone());
@@ -181,6 +192,10 @@ fn respond(agent: &Agent, request: Request) -> impl Future<Output = Response> + 
             }
             Request::Action(request, _) => {
                 Response::Action(assignments.actions().perform(request).await)
+            }
+            Request::Scrape(http, request) => {
+                let page = Box::pin(scraper.fetch_once(&http, &request)).await;
+                page.map_or_else(Response::Error, Response::Page)
             }
             Request::Inherit(source, rows) => {
                 let inherited = discovery(&source).map(|found| found.inherit(&rows));

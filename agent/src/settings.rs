@@ -43,7 +43,7 @@ pub(crate) struct Settings {
     /// Identifies the values, regardless of comments and layout.
     pub(crate) digest: String,
     policy: AddressPolicy,
-    secrets: Vec<(String, Secret)>,
+    pub(crate) secrets: Vec<(String, Secret)>,
 }
 
 impl Settings {

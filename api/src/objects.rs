@@ -95,8 +95,10 @@ macro_rules! put {
             JsonBody(body): JsonBody,
         ) -> Result<Response, ApiError> {
             let members = rotation::members(&api, $kind, &name).await?;
+            let agent_problem = check_agent(&api, &body)?;
             let nodes = write(&api, $kind, &name, expected, Some(body)).await?;
-            let warnings = rotation::warnings(&api, members).await?;
+            let mut warnings = rotation::warnings(&api, members).await?;
+            warnings.extend(agent_problem);
             read(&api, $kind, &name, nodes, warnings).await
         }
     };
@@ -139,6 +141,11 @@ get!(get_scrape_job, kind::SCRAPE_JOBS, "/api/v1/scrape-jobs/{name}", "getScrape
 put!(put_scrape_job, kind::SCRAPE_JOBS, "/api/v1/scrape-jobs/{name}", "putScrapeJob");
 delete!(delete_scrape_job, kind::SCRAPE_JOBS, "/api/v1/scrape-jobs/{name}", "deleteScrapeJob");
 
+list!(list_profiles, kind::PROFILES, "/api/v1/profiles", "listProfiles");
+get!(get_profile, kind::PROFILES, "/api/v1/profiles/{name}", "getProfile");
+put!(put_profile, kind::PROFILES, "/api/v1/profiles/{name}", "putProfile");
+delete!(delete_profile, kind::PROFILES, "/api/v1/profiles/{name}", "deleteProfile");
+
 get!(get_status_page, kind::STATUS_PAGES, "/api/v1/status-pages/{name}", "getStatusPage");
 put!(put_status_page, kind::STATUS_PAGES, "/api/v1/status-pages/{name}", "putStatusPage");
 delete!(delete_status_page, kind::STATUS_PAGES, "/api/v1/status-pages/{name}", "deleteStatusPage");
@@ -157,16 +164,16 @@ pub(crate) fn routes(routes: &mut Routes) {
     routes.add(Standard, GET_OBJECTS, routes!(get_schedule));
     routes.add(Standard, GET_OBJECTS, routes!(list_objectives));
     routes.add(Standard, GET_OBJECTS, routes!(get_objective));
-    routes.add(Standard, GET_SENSITIVE_OBJECTS, routes!(list_scrape_jobs));
-    routes.add(Standard, GET_SENSITIVE_OBJECTS, routes!(get_scrape_job));
+    routes.add(Standard, GET_OBJECTS, routes!(list_profiles));
+    routes.add(Standard, GET_OBJECTS, routes!(get_profile));
+    routes.add(Standard, GET_OWN_SENSITIVE_OBJECTS, routes!(list_scrape_jobs));
+    routes.add(Standard, GET_OWN_SENSITIVE_OBJECTS, routes!(get_scrape_job));
     routes.add(Standard, GET_OBJECTS, routes!(get_status_page));
     routes.add(Standard, GET_OWN_SENSITIVE_OBJECTS, routes!(list_secrets));
     routes.add(Standard, GET_OWN_SENSITIVE_OBJECTS, routes!(get_secret));
     routes.add(Standard, GET_OWN_SENSITIVE_OBJECTS, routes!(get_receiver));
 
     // A write waits for every node, with timeouts of its own.
-    routes.add(SelfLimited, Call::unscoped("PutScrapeJob", Manage), routes!(put_scrape_job));
-    routes.add(SelfLimited, Call::unscoped("DeleteScrapeJob", Manage), routes!(delete_scrape_job));
     let mut add = |call, handler| routes.add(SelfLimited, Call::scoped(call, Write), handler);
     add("PutRuleGroup", routes!(put_rule_group));
     add("DeleteRuleGroup", routes!(delete_rule_group));
@@ -174,7 +181,11 @@ pub(crate) fn routes(routes: &mut Routes) {
     add("DeleteSchedule", routes!(delete_schedule));
     add("PutObjective", routes!(put_objective));
     add("DeleteObjective", routes!(delete_objective));
+    add("PutProfile", routes!(put_profile));
+    add("DeleteProfile", routes!(delete_profile));
 
+    add("PutScrapeJob", routes!(put_scrape_job));
+    add("DeleteScrapeJob", routes!(delete_scrape_job));
     add("PutStatusPage", routes!(put_status_page));
     add("DeleteStatusPage", routes!(delete_status_page));
     add("PutSecret", routes!(put_secret));
@@ -187,9 +198,18 @@ pub(crate) fn editor(api: &ApiState) -> Editor {
     Editor { scope: api.caller().scope().team(), is_admin }
 }
 
-/// The settings of receivers and secrets name internal servers, so only those who may change them can read them.
+/// The settings of these kinds name internal servers, so only those who may change them can read them.
 fn is_readable(api: &ApiState, object: &configuration::Object) -> bool {
-    ![kind::RECEIVERS, kind::SECRETS].contains(&object.kind) || editor(api).manages(&object.scope())
+    ![kind::RECEIVERS, kind::SCRAPE_JOBS, kind::SECRETS].contains(&object.kind)
+        || editor(api).manages(&object.scope())
+}
+
+/// Rejects a scrape job for another team's agent. Returns a warning if its agent cannot scrape now.
+fn check_agent(api: &ApiState, object: &Value) -> Result<Option<String>, ApiError> {
+    let Some(agent) = object["probe_agent"].as_str() else { return Ok(None) };
+    crate::resources::admission::require_own_agent(api, &model::agent::agent_id(agent))
+        .map_err(|detail| ApiError::new(crate::error::Kind::Forbidden, detail))?;
+    Ok(api.hooks().agents.as_ref().and_then(|hub| hub.why_no_scrapes(agent)))
 }
 
 /// Formats the scope of an object for a response.

@@ -1,5 +1,7 @@
-//! `bellwether add`: monitors a URL, an address or a heartbeat. The node guesses the check, as it does for the dashboard.
+//! `bellwether add`: monitors a URL, an address, an exporter or a heartbeat. The node guesses the check, as it does for
+//! the dashboard.
 
+mod exporter;
 mod password;
 
 use std::{collections::BTreeMap, path::PathBuf};
@@ -29,10 +31,10 @@ use crate::{
 /// `bellwether add`.
 #[derive(Debug, Clone, Args)]
 #[command(
-    after_help = "Examples:\n  bellwether add shop.example --name shop    an HTTPS request\n  bellwether add db.example:5432             a TCP connection\n  bellwether add 192.0.2.1 -l site=berlin    a ping\n  bellwether add shop.example --dry-run      test it, and print YAML for a file\n  bellwether add shop.example --expect 'Add to cart'\n  bellwether add shop.example/admin --user monitor --password-stdin\n  bellwether add --name 'Nightly backup' --heartbeat '0 3 * * *'"
+    after_help = "Examples:\n  bellwether add shop.example --name shop    an HTTPS request\n  bellwether add db.example:5432             a TCP connection\n  bellwether add 192.0.2.1 -l site=berlin    a ping\n  bellwether add http://lb1:8405/metrics     an exporter, with its profile\n  bellwether add shop.example --dry-run      test it, and print YAML for a file\n  bellwether add shop.example --expect 'Add to cart'\n  bellwether add shop.example/admin --user monitor --password-stdin\n  bellwether add '/var/log/shop/*.log' --match 'ERROR|panic' --agent web1\n  bellwether add --name 'Nightly backup' --heartbeat '0 3 * * *'"
 )]
 pub struct AddArgs {
-    /// URL, host name, IP address or HOST:PORT
+    /// URL, host name, IP address or HOST:PORT; or a log: /PATH, journal://UNIT or syslog://DEVICE
     #[arg(value_name = "URL", required_unless_present_any = ["heartbeat", "file"])]
     target: Option<String>,
     /// Name of the resource [default: derived from the URL]
@@ -44,6 +46,15 @@ pub struct AddArgs {
     /// Time between checks, such as 30s [default: the node's]
     #[arg(long, value_name = "DURATION")]
     interval: Option<String>,
+    /// Agent that runs the check or scrapes the exporter
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["heartbeat", "file", "password_stdin"])]
+    agent: Option<String>,
+    /// Scrape the URL as an exporter [default: if its path is like /metrics]
+    #[arg(long, conflicts_with_all = ["heartbeat", "file", "expect"])]
+    scrape: bool,
+    /// Only check that the URL responds, even if it is an exporter's
+    #[arg(long, conflicts_with = "scrape")]
+    no_scrape: bool,
     /// User to log in as [default: the one in the URL]
     #[arg(long, value_name = "NAME")]
     user: Option<String>,
@@ -53,7 +64,10 @@ pub struct AddArgs {
     /// Read the password from standard input, or prompt for it, and store it as a secret for this server only
     #[arg(long, conflicts_with_all = ["password_secret", "dry_run"])]
     password_stdin: bool,
-    /// Text that the response must contain
+    /// Regular expression for the lines of a log that are a problem [default: errors]
+    #[arg(long = "match", value_name = "PATTERN", conflicts_with_all = ["heartbeat", "file"])]
+    pattern: Option<String>,
+    /// Text that the response must contain, or a regular expression for a line that a log must have
     #[arg(long, value_name = "TEXT")]
     expect: Option<String>,
     /// Expect a job to report this often, such as 1h, or on a cron schedule in local time; prints its ping URL
@@ -86,8 +100,11 @@ pub async fn run(args: &AddArgs, client: &Client, output: &Output) -> Result<Ver
         return create(args, &declaration, client, output).await;
     }
     let guess = post(client, "guess", &json!({"target": args.target})).await?;
-    let Guess { declaration, password_removed } = serde_json::from_value(guess)
+    let Guess { declaration, password_removed, is_exporter } = serde_json::from_value(guess)
         .map_err(|error| CliError::Failed(format!("cannot read the node's response: {error}")))?;
+    // In version 0.3.0, these flags described a check.
+    let is_check = args.no_scrape || args.expect.is_some() || !args.set.is_empty();
+    let args = &AddArgs { no_scrape: !args.scrape && (is_check || !is_exporter), ..args.clone() };
     if args.password_stdin {
         return password::create_with_secret(args, declaration, client, output).await;
     }
@@ -135,6 +152,12 @@ async fn create(
     output: &Output,
 ) -> Result<Verdict, CliError> {
     let is_heartbeat = args.heartbeat.is_some();
+    if !is_heartbeat
+        && !args.no_scrape
+        && let Some(found) = exporter::recognize(args, declaration, client).await?
+    {
+        return exporter::create(args, found, client, output).await;
+    }
     let declaration = &mut declaration.clone();
     let valid = store::validate(declaration, &args.set, client).await.map_err(explain_rejection)?;
     let id = text(&valid, "id");
@@ -210,6 +233,8 @@ fn explain(Problem { pointer, detail }: &Problem) -> String {
         ["check", kind] | ["check", kind, "url" | "address" | "host" | "name"] => {
             format!("the URL is not a valid {kind} check: {detail}")
         }
+        ["probe_agent"] => format!("--agent: {detail}"),
+        ["check", "log", flag @ ("match" | "expect")] => format!("--{flag}: {detail}"),
         ["labels", ..] => format!("--label: {detail}"),
         [flag @ ("name" | "interval")] => format!("--{flag}: {detail}"),
         _ => format!("{pointer}: {detail}"),
@@ -221,10 +246,17 @@ fn complete(args: &AddArgs, guessed: Guessed, secret: Option<&str>) -> Result<Va
     let Guessed { r#type, name, mut labels, mut check } = guessed;
     for (kind, keys) in &mut check {
         set_credentials(args, secret, kind, keys)?;
+        if kind != "log" && args.pattern.is_some() {
+            return Err(CliError::Usage(format!("--match does not apply to {kind} checks")));
+        }
+        // A pattern replaces the guess of which lines are errors.
+        if kind == "log" && (args.pattern.is_some() || args.expect.is_some()) {
+            keys.insert("match".to_owned(), json!(args.pattern));
+        }
         if let Some(expected) = &args.expect {
             let key = match kind.as_str() {
                 "http" => "body_contains",
-                "tcp" | "websocket" | "dns" => "expect",
+                "tcp" | "websocket" | "dns" | "log" => "expect",
                 _ => {
                     return Err(CliError::Usage(format!(
                         "--expect does not apply to {kind} checks"
@@ -240,6 +272,9 @@ fn complete(args: &AddArgs, guessed: Guessed, secret: Option<&str>) -> Result<Va
     labels.extend(args.labels.iter().cloned());
     let name = args.name.as_deref().map_or(name.as_str(), str::trim);
     let mut declaration = json!({"type": r#type, "name": name, "labels": labels, "check": check, "interval": args.interval});
+    if let Some(agent) = &args.agent {
+        declaration["probe_agent"] = json!(agent);
+    }
     assign(&mut declaration, &args.set)?;
     Ok(declaration)
 }
@@ -272,6 +307,9 @@ fn set_credentials(
 struct Guess {
     declaration: Guessed,
     password_removed: bool,
+    /// Absent in version 0.3.0.
+    #[serde(default)]
+    is_exporter: bool,
 }
 
 #[derive(Deserialize)]
@@ -288,7 +326,8 @@ fn summary(check: &Value) -> String {
         return String::new();
     };
     let target = ["url", "address", "host", "name"].into_iter().find_map(|key| keys[key].as_str());
-    format!("{kind} check of {}", target.unwrap_or_default())
+    let log = ["files", "journal", "syslog"].into_iter().find_map(|key| keys[key][0].as_str());
+    format!("{kind} check of {}", target.or(log).unwrap_or_default())
 }
 
 /// Runs the check once, and prints the result on standard error.

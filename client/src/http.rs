@@ -58,7 +58,7 @@ pub struct Builder {
     pub max_idle_per_host: usize,
     /// A Unix socket to connect to instead of the URL's host.
     pub unix_socket: Option<PathBuf>,
-    /// A name or IP address to resolve instead of the URL's host name.
+    /// Names or IP addresses, separated by spaces, to resolve instead of the URL's host name.
     pub connect_to: Option<String>,
 }
 
@@ -172,14 +172,17 @@ impl Builder {
     }
 }
 
-/// Resolves every name to the addresses of one host.
+/// Resolves every name to the addresses of [`Builder::connect_to`].
 struct FixedHost(String);
 
 impl Resolve for FixedHost {
     fn resolve(&self, _name: Name) -> Resolving {
-        let host = self.0.clone();
+        let hosts = self.0.clone();
         Box::pin(async move {
-            let found: Vec<_> = tokio::net::lookup_host((host, 0_u16)).await?.collect();
+            let mut found = Vec::new();
+            for host in hosts.split(' ') {
+                found.extend(tokio::net::lookup_host((host, 0_u16)).await?);
+            }
             Ok(Box::new(found.into_iter()) as Addrs)
         })
     }

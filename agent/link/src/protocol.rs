@@ -4,11 +4,12 @@
 //! work as for any other check. If a request is overdue, the agent runs the check itself and keeps the result for the
 //! backlog.
 //!
-//! Invariant: messages are JSON, and unknown fields are ignored. A new field needs a default; anything else needs a new
-//! [`VERSION`].
+//! Invariant: messages are JSON, and unknown fields are ignored. A new field needs a default; a new message needs a flag
+//! in [`Hello`]; anything else needs a new [`VERSION`].
 
 use std::{sync::Arc, time::Duration};
 
+use endpoint::scrape::{AgentJob, AgentScrape, Page, PageRequest};
 use kit::{
     ProbeResult,
     action::{ActionError, Call, Step, StepOutput},
@@ -70,6 +71,8 @@ pub enum FromNode {
     },
     /// All checks and sources of the agent. Sent after `Welcome` and after each change.
     Assign(Vec<Assignment>),
+    /// All scrape targets of an agent that [`Hello::can_scrape`]. Sent like `Assign`.
+    AssignScrapes(Vec<AgentJob>),
     /// A request and its number.
     Request(u64, Request),
     /// The upload with this number is stored.
@@ -91,6 +94,9 @@ pub struct Hello {
     pub token: Option<Secret>,
     /// A random number per process. Two live connections with different numbers come from a cloned machine.
     pub instance: u64,
+    /// False in version 0.3.0, which cannot decode the messages about scrapes.
+    #[serde(default)]
+    pub can_scrape: bool,
 }
 
 /// A random text that is never logged.
@@ -139,6 +145,8 @@ pub enum Request {
     /// Returns [`Response::Action`]. It is never sent twice. The agent rejects it after the given time, by which the
     /// node has stopped waiting.
     Action(Box<ActionRequest>, WallTime),
+    /// Fetches a page once, with the keys of [`AgentJob::http`], and returns [`Response::Page`].
+    Scrape(serde_json::Value, PageRequest),
 }
 
 /// One step of an action that the agent's own file declares.
@@ -167,6 +175,8 @@ pub enum Response {
     Changes(Changes),
     /// The result of an action's step.
     Action(Result<StepOutput, ActionError>),
+    /// A page of metrics.
+    Page(Page),
     /// The request has no result.
     Done,
     /// The request failed, for this reason.
@@ -208,6 +218,8 @@ pub struct Changes {
 pub enum Record {
     /// A result that the cluster may not have.
     Result(LateResult),
+    /// One scrape of an exporter.
+    Scrape(AgentScrape),
     /// One report of a target's labelled series.
     Series {
         /// The labels that identify the target.
@@ -217,6 +229,18 @@ pub enum Record {
         /// The report.
         report: SeriesReport,
     },
+}
+
+impl Record {
+    /// Returns the time of the measurement.
+    #[must_use]
+    pub fn at(&self) -> WallTime {
+        match self {
+            Self::Result(LateResult { at, .. })
+            | Self::Scrape(AgentScrape { at, .. })
+            | Self::Series { at, .. } => *at,
+        }
+    }
 }
 
 /// A [`kit::series::Report`] in transit.

@@ -16,7 +16,15 @@ use crate::{
 
 fn hello(name: String) -> FromAgent {
     let (secret, token) = (Secret::generate(), Some(Secret::generate()));
-    FromAgent::Hello(Hello { protocol: 1, version: "1".into(), name, secret, token, instance: 1 })
+    FromAgent::Hello(Hello {
+        protocol: 1,
+        version: "1".into(),
+        name,
+        secret,
+        token,
+        instance: 1,
+        can_scrape: true,
+    })
 }
 
 fn upload(text: String) -> FromAgent {

@@ -40,8 +40,8 @@ impl Attempt {
         Self { access: context.allow.access(&spec.check), spec, probe, context: context.clone() }
     }
 
-    pub(super) async fn run(&self, limit: Duration) -> ProbeResult {
-        let result = match self.probe_once(limit.min(MAX_LIMIT)).await {
+    pub(super) async fn run(&self, limit: Duration, delivery: Delivery) -> ProbeResult {
+        let result = match self.probe_once(limit.min(MAX_LIMIT), delivery).await {
             Ok(ProbeResult::Missed { reason, detail }) | Err((reason, detail)) => {
                 ProbeResult::Missed { reason, detail: sanitize(&about_agent(&detail)) }
             }
@@ -58,14 +58,24 @@ impl Attempt {
         }
     }
 
-    async fn probe_once(&self, limit: Duration) -> Result<ProbeResult, (Miss, String)> {
+    async fn probe_once(
+        &self,
+        limit: Duration,
+        delivery: Delivery,
+    ) -> Result<ProbeResult, (Miss, String)> {
         let hung = |_| (Miss::Secret, "a path that the check names does not respond".to_owned());
         let verified = timeout(limit, self.access.verify()).await.map_err(hung)?;
         verified.map_err(|rejection| (Miss::Permission, rejection))?;
         let busy = |_| (Miss::Overload, format!("the agent runs {MAX_CONCURRENT_CHECKS} checks"));
         let _permit = timeout(limit, self.context.permits.acquire()).await.map_err(busy)?;
         let deadline = Instant::now() + limit;
-        let run = AssertUnwindSafe(async { self.probe.run(deadline).await }).catch_unwind();
+        let run = async {
+            match delivery {
+                Delivery::Sent => self.probe.run(deadline).await,
+                Delivery::Unsent => self.probe.run_unattended(deadline).await,
+            }
+        };
+        let run = AssertUnwindSafe(run).catch_unwind();
         let overran = |_| (Miss::Crashed, "the probe did not finish by its deadline".to_owned());
         let result = timeout_at(deadline + DEADLINE_GRACE, run).await.map_err(overran)?;
         let result = result.map_err(|_| (Miss::Crashed, PANICKED.to_owned()))?;
@@ -88,6 +98,6 @@ fn measured(result: &ProbeResult) -> Option<(&Outcome, &Metrics)> {
 }
 
 /// Probes are shared with nodes, but here their remedies apply to the agent's file, user and version.
-fn about_agent(detail: &str) -> String {
+pub(crate) fn about_agent(detail: &str) -> String {
     detail.replace("the node", "the agent").replace("this node", "this agent")
 }

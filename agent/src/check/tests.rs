@@ -54,6 +54,7 @@ impl Fixture {
         let settings = Settings::parse("{}").unwrap();
         let context = ActionContext { client: Arc::new(settings.client().unwrap()) };
         let context = Arc::new(Context {
+            secrets: Vec::new(),
             actions: Arc::new(Actions { entries: Default::default(), context }),
             probes: Probes::new(Shared::new(settings.client().unwrap()), &[]),
             allow: Arc::new(settings.allow),

@@ -41,7 +41,7 @@ impl Queue {
         self.bytes += bytes;
         self.entries.push_back(Entry { record, bytes, added: Instant::now() });
         while self.bytes > MAX_BYTES {
-            let is_series = |entry: &Entry| matches!(entry.record, Record::Series { .. });
+            let is_series = |entry: &Entry| !matches!(entry.record, Record::Result(_));
             let index = self.entries.iter().position(is_series).unwrap_or(0);
             self.bytes -= self.entries.remove(index).map_or(0, |entry| entry.bytes);
             self.sent -= usize::from(index < self.sent);
@@ -89,6 +89,10 @@ fn estimate_size(record: &Record) -> usize {
         Record::Series { target, report, .. } => {
             let labels: usize = target.iter().map(|(name, value)| name.len() + value.len()).sum();
             labels + if let SeriesReport::Up(text) = report { text.len() } else { 0 }
+        }
+        Record::Scrape(scrape) => {
+            // Base64 spells three bytes with four.
+            scrape.page.as_ref().map_or_else(String::len, |page| page.bytes.len() / 3 * 4)
         }
         Record::Result(result) => {
             let (Outcome::Passed { message: text } | Outcome::Failed { reason: text, .. }) =

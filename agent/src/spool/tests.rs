@@ -27,10 +27,7 @@ pub(crate) fn series(id: i64, bytes: usize) -> Record {
 }
 
 pub(crate) fn ids(records: &[Record]) -> Vec<i64> {
-    let id = |record: &Record| match record {
-        Record::Result(LateResult { at, .. }) | Record::Series { at, .. } => at.0,
-    };
-    records.iter().map(id).collect()
+    records.iter().map(|record| record.at().0).collect()
 }
 
 pub(crate) fn seeded() -> StdRng {

@@ -16,11 +16,18 @@ pub(crate) async fn get_doctor_report(
     _: NoQuery,
 ) -> Json<DoctorReportView> {
     let hooks = api.hooks();
+    let profiles = hooks.configuration.as_ref().map(|all| all.latest().settings.profiles.clone());
+    let targets = match &hooks.history {
+        Some(history) => history.targets_of_cluster().await,
+        None => Vec::new(),
+    };
     let doctor = Doctor {
         shards: api.shards().clone(),
         scope: api.caller().scope().team(),
         history: hooks.history.clone(),
         pager: hooks.pager.clone(),
+        profiles: profiles.unwrap_or_default(),
+        targets,
         kinds: api.kinds(),
         node: (hooks.declarations)().node.clone(),
         last_backup: last_backup(api.shards()),

@@ -37,14 +37,14 @@ pub(super) async fn targets(
     RequestContext(api): RequestContext,
     params: Params,
 ) -> Result<Response, PrometheusError> {
-    let targets = history(&api)?.targets();
+    let targets = history(&api)?.targets_of_cluster().await;
     run_query(&api, params, move |params, context, _| {
         let found = promql::evaluate(context.store, &Query::parse("up")?, Steps::at(params.now), &context.bounds)?;
         let ups = if let QueryValue::Vector(all) = found.value { all } else { Vec::new() };
         let ups: std::collections::HashMap<_, _> = ups.into_iter().map(|up| (up.labels.with(NAME, ""), up.samples.values == [1.0])).collect();
-        let own = targets.iter().filter(|target| context.bounds.scope.includes(|name| target.labels.get(name)));
+        let own = targets.iter().filter(|target| context.bounds.scope.contains(&target.scope) || context.bounds.scope.includes(|name| target.labels.get(name)));
         let displayed = own.map(|target| {
-            let up = ups.get(&target.labels).map_or("unknown", |is_up| if *is_up { "up" } else { "down" });
+            let up = ups.get(&target.labels).filter(|_| !target.is_unmonitored).map_or("unknown", |is_up| if *is_up { "up" } else { "down" });
             json!({"scrapePool": target.job, "scrapeUrl": target.url, "labels": json::labels(&target.labels), "health": up,
                 "lastError": target.error.as_deref().unwrap_or(""), "lastScrape": format_time(target.at), "lastScrapeDuration": target.seconds,
                 "scrapeInterval": target.interval.to_string(), "scrapeTimeout": target.timeout.to_string()})

@@ -2,6 +2,7 @@
 //! with a conditional `PUT …/resources/{id}`.
 
 pub(crate) mod export;
+pub(crate) mod exporter;
 pub(crate) mod forms;
 pub(crate) mod guess;
 pub(crate) mod test_run;

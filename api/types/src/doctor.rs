@@ -19,7 +19,8 @@ pub struct DoctorReportView {
 #[schema(as = DoctorResult)]
 pub struct DoctorCheckView {
     /// `unrouted_alerts`, `receivers`, `dead_mans_switch`, `backup`, `unchecked_services`, `unknown_resources`,
-    /// `failing_scrapes`, `not_monitored`, `noisy_checks`, `frozen_metrics`, with schedules `uncovered_hours` or, with
+    /// `failing_scrapes`, `unused_profiles`, `not_monitored`, `noisy_checks`, `frozen_metrics`,
+    /// with schedules `uncovered_hours` or, with
     /// several nodes, `config_drift`.
     pub name: String,
     /// The topic, such as "Alert routes".

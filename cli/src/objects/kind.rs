@@ -137,6 +137,25 @@ pub(crate) const SCRAPE_JOB: Kind = Kind {
     ],
 };
 
+pub(crate) const PROFILE: Kind = Kind {
+    command: "profile",
+    noun: "profile",
+    name_key: "name",
+    path: &["api", "v1", "profiles"],
+    api: Api::Object,
+    section: Some("/profiles"),
+    example: Example {
+        name: "shop-hosts",
+        create: &["adjusts=node", "limits.disk_percent=90"],
+        edit: "limits.cpu_percent=95",
+    },
+    columns: &[
+        ("TITLE", Cell::Text("title")),
+        ("ADJUSTS", Cell::Text("adjusts")),
+        ("SCOPE", Cell::Text("scope")),
+    ],
+};
+
 pub(crate) const STATUS_PAGE: Kind = Kind {
     command: "status-page",
     noun: "status page",

@@ -40,6 +40,9 @@ pub struct Connection {
     pub status: Status,
     /// True if another machine has recently tried to connect with the same identity.
     pub has_clone: bool,
+    /// False for an agent of version 0.3.0.
+    #[serde(default)]
+    pub can_scrape: bool,
 }
 
 /// A node's statement about one of its agents.
@@ -142,6 +145,10 @@ impl Directory {
     pub(crate) fn holders(&self, agent: &str) -> impl Iterator<Item = (NodeId, WallTime)> {
         let holders = self.agents.get(agent).into_iter().flat_map(|entry| &entry.holders);
         holders.map(|(node, connection)| (*node, connection.since))
+    }
+
+    pub(crate) fn connection(&self, agent: &str) -> Option<&Connection> {
+        Some(&self.agents.get(agent)?.holders.last()?.1)
     }
 
     pub(crate) fn connections(&self) -> BTreeMap<String, Connection> {

@@ -34,7 +34,7 @@ use crate::{
     peers::{self, Journal},
     probe::{self, RemoteProbe},
     registry::defaults::{self, ReadDefaults},
-    route,
+    route, scrapes,
     session::{End, Session},
 };
 
@@ -94,6 +94,9 @@ impl Hub {
         route::register_call(&hub);
         actions::register_call(&hub);
         handshake::register_call(&hub);
+        scrapes::register_call(&hub);
+        let state = Arc::downgrade(&hub.0);
+        history.explain_agents_with(move |agent| Self(state.upgrade()?).why_no_scrapes(agent));
         for shard in shards.shard_ids() {
             let follow = move |hub| assignments::follow(hub, shard);
             tasks::spawn_supervised("agents-assignments", &hub.stopping, hub.clone(), follow);

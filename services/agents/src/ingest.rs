@@ -8,7 +8,7 @@ mod results;
 
 use std::{sync::Arc, time::Duration};
 
-use history::{AgentWriter, History, Unavailable, WriteError};
+use history::{AgentScrapes, AgentWriter, History, Unavailable, WriteError};
 use link::protocol::Record;
 use model::{agent::LateResult, outcome::sanitize};
 use parking_lot::Mutex;
@@ -71,7 +71,14 @@ impl Ingester {
     #[must_use]
     pub fn connect(&self, agent: &str) -> Ingest {
         let writers = [(); 2].map(|()| AgentWriter::new(self.history.clone(), agent).into());
-        Ingest { node: self.clone(), agent: agent.to_owned(), writers, dropped: Mutex::default() }
+        let scrapes = AgentScrapes::new(&self.history, agent);
+        Ingest {
+            node: self.clone(),
+            agent: agent.to_owned(),
+            writers,
+            scrapes,
+            dropped: Mutex::default(),
+        }
     }
 
     /// Runs a write. Backlogs take turns, and pause for as long as they took, which leaves time for current data.
@@ -93,6 +100,7 @@ pub struct Ingest {
     agent: String,
     /// For current reports, and for the backlog.
     writers: [tokio::sync::Mutex<AgentWriter>; 2],
+    pub(crate) scrapes: AgentScrapes,
     dropped: Mutex<Dropped>,
 }
 
@@ -110,12 +118,16 @@ impl Ingest {
     ///
     /// See [`IngestError`]. The upload must not be acknowledged.
     pub async fn store(&self, records: &[Record], is_backlog: bool) -> Result<(), IngestError> {
-        let Sorted { reports, results, oldest, mut problems } =
+        let Sorted { reports, scrapes, results, oldest, mut problems } =
             Sorted::of(records, self.node.shards.now());
         self.node.history.announce_backlog(oldest).await?;
         if !reports.is_empty() {
             let mut writer = self.writers[usize::from(is_backlog)].lock().await;
             problems.extend(self.node.throttled(is_backlog, writer.write(reports)).await?);
+        }
+        if !scrapes.is_empty() {
+            let write = Box::pin(self.scrapes.store(scrapes, is_backlog));
+            problems.extend(self.node.throttled(is_backlog, write).await?);
         }
         self.store_results(results, is_backlog, &mut problems).await?;
         self.count(&problems);

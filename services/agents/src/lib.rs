@@ -15,6 +15,7 @@ mod probe;
 mod registry;
 mod route;
 mod sanitize;
+mod scrapes;
 mod session;
 
 pub use directory::Connection;

@@ -185,7 +185,14 @@ mod tests {
             let spool_error = spool_error.map(str::to_owned);
             let status = Status { clock_offset_ms, spool_error, ..Status::default() };
             let (node, version) = ("n1".to_owned(), "0.0.1".to_owned());
-            outcome_of(&Connection { node, version, since: WallTime(0), status, has_clone })
+            outcome_of(&Connection {
+                node,
+                version,
+                since: WallTime(0),
+                status,
+                has_clone,
+                can_scrape: true,
+            })
         };
         let noted = outcome(-30_000, None, false);
         assert!(matches!(noted, Outcome::Passed { message } if message.contains("version 0.0.1")));

@@ -195,6 +195,7 @@ impl Session {
             node: self.node.clone(),
             version: sanitize(&self.hello.version),
             since: self.since,
+            can_scrape: self.hello.can_scrape,
             status: activity.status.clone(),
             has_clone: activity.clone_seen.is_some_and(|at| at.elapsed() < CLONE_WARNING),
         })

@@ -27,8 +27,10 @@ type Resources = Arc<[Arc<Resource>]>;
 /// A check that reads the history.
 type Examine = fn(&Doctor, &QueryContext<'_>, &[Arc<Resource>]) -> Outcome;
 
-const HISTORY_CHECKS: [(Check, Examine); 4] = [
-    (scrapes::FAILING, scrapes::failing),
+/// These apply the scope, so teams get them too.
+const SCRAPE_CHECKS: [(Check, Examine); 2] =
+    [(scrapes::FAILING, scrapes::failing), (scrapes::PROFILES, scrapes::without_profile)];
+const HISTORY_CHECKS: [(Check, Examine); 3] = [
     (coverage::SERVICES, coverage::services),
     (metrics::NOISY, metrics::noisy),
     (metrics::FROZEN, metrics::frozen),
@@ -38,12 +40,16 @@ const HISTORY_CHECKS: [(Check, Examine); 4] = [
 pub struct Doctor {
     /// The replicated state.
     pub shards: Shards,
-    /// A team gets only the checks of its resources and receivers.
+    /// A team gets only the checks of its resources, receivers and scrapes.
     pub scope: Scope,
     /// Without it, the checks of metrics, scrapes and listening services are skipped.
     pub history: Option<History>,
     /// Without it, the checks of alerting are skipped.
     pub pager: Option<Pager>,
+    /// The profiles, and the jobs that have one.
+    pub profiles: Arc<profiles::Catalog>,
+    /// The scrape targets of all teams.
+    pub targets: Vec<history::TargetState>,
     /// The available check kinds.
     pub kinds: Kinds,
     /// The name of this node.
@@ -92,7 +98,8 @@ impl Doctor {
 /// Runs the checks one after another, so that they occupy only one of the history's query slots.
 async fn examine_history(doctor: &Arc<Doctor>, resources: &Resources) -> Vec<DoctorCheckView> {
     let mut views = Vec::new();
-    for (check, examine) in HISTORY_CHECKS.into_iter().filter(|_| doctor.scope.is_all()) {
+    let unscoped = HISTORY_CHECKS.into_iter().filter(|_| doctor.scope.is_all());
+    for (check, examine) in SCRAPE_CHECKS.into_iter().chain(unscoped) {
         views.push(check.view(query(Arc::clone(doctor), Arc::clone(resources), examine).await));
     }
     views
@@ -103,12 +110,13 @@ async fn query(doctor: Arc<Doctor>, resources: Resources, examine: Examine) -> O
         return Outcome::skipped("history is not enabled on this node");
     };
     let time_limit = doctor.time_limit;
+    let scope = doctor.scope.clone();
     let run = move |context: QueryContext<'_>| {
         let context = context.for_display().with_store_timeout(time_limit / 2);
         let outcome = examine(&doctor, &context, &resources);
         let mut warnings = context.store_warnings().into_iter().chain(context.warnings);
         Outcome { gap: outcome.gap.or(warnings.next()), ..outcome }
     };
-    let outcome = history.query(time_limit, run).await;
+    let outcome = history.query_within(&scope, time_limit, run).await;
     outcome.unwrap_or_else(|history::Unavailable(reason)| Outcome::skipped(&reason))
 }

@@ -268,16 +268,20 @@ impl Configuration {
     }
 
     /// Applies the address policy to scoped receivers, and to the scrape jobs and endpoints that a token has declared.
-    fn restrict(&self, active: &mut Active, own: &Files) {
+    pub(crate) fn restrict(&self, active: &mut Active, own: &Files) {
         Arc::make_mut(&mut active.settings.alerts).restrict_receivers(Arc::clone(&self.0.client));
         let (history, client) = (&mut active.settings.history, &self.0.client);
         let jobs = active.composed.objects.iter().filter(|object| object.kind == kind::SCRAPE_JOBS);
         for job in jobs.filter(|job| !matches!(job.owner, Owner::File(_))) {
             history.restrict_job(&job.name, client);
         }
+        history.restrict_selected_targets(client);
         let applied = active.layers.applied_settings(Some(own)).unwrap_or_default();
         if !applied["history"]["external"].is_null() {
             history.restrict_external(client);
+        }
+        if !applied["history"]["log_stores"].is_null() {
+            history.restrict_log_stores(client);
         }
         history.restrict_remote_write(
             applied["history"]["remote_write"].as_array().map_or(0, Vec::len),

@@ -78,6 +78,10 @@ fn extract(
         has_other_keys |= *kind == kind::RECEIVERS && may_hold_key(&mapping);
         recipients
     });
+    // An agent would look for these secrets in its own file.
+    let is_set = |key: &str| !kind.items(&wrapped)[0][key].is_null();
+    has_other_keys |=
+        !secrets.is_empty() && (is_set("probe_agent") || is_set("resource_sd_configs"));
     if has_other_keys || *kind == kind::SCRAPE_JOBS && hide(&wrapped, build.kinds) != wrapped {
         return Err("it has a key that no `_secret` can replace, such as in a header".to_owned());
     }

@@ -269,6 +269,32 @@ impl Configuration {
         Ok(self.activate_all(&survey).await)
     }
 
+    /// Returns the configuration as it would be with this new scrape job, which is not saved.
+    ///
+    /// # Errors
+    /// The caller could not save the job.
+    pub async fn with_draft_job(
+        &self,
+        editor: &Editor,
+        name: &str,
+        mut body: Value,
+    ) -> Result<Active, Error> {
+        let kind = kind::SCRAPE_JOBS;
+        let before = self.read().await?;
+        let scope = editor.scope_for(&body, None)?;
+        set_scope(&mut body, &scope);
+        editor.check_secrets((self.0.build, &before), kind, &body)?;
+        let document = self.screen(kind, name, body)?;
+        let name = name.to_owned();
+        self.blocking(move |this| {
+            let object = Some((kind.plural.to_owned(), name.clone(), Some(document)));
+            let mut after = this.tried(&before, &Trial { object, ..Trial::default() });
+            this.restrict(&mut after, &this.files());
+            check_object(&before, &after, kind, &name).map(|()| after)
+        })
+        .await?
+    }
+
     /// Returns the object to store, if a token may declare it.
     fn screen(&self, kind: &'static Kind, name: &str, body: Value) -> Result<Value, Error> {
         let invalid = |pointer: &str, detail: String| {

@@ -38,6 +38,8 @@ struct Recipients {
     /// True if there is a further server, whose address is invalid or in a file.
     has_unknown_server: bool,
     job: Option<String>,
+    /// True if an agent sends the requests, and so looks up the secrets.
+    is_on_agent: bool,
     /// The job's targets, as far as they are known before it runs.
     targets: Rc<[SecretDestination]>,
     /// The `global` that receivers inherit from, as it is written.
@@ -57,7 +59,7 @@ impl Resolver<'_> {
         let mut bindings = JobBindings::new();
         walk(keys, document, "", &Recipients::default(), &mut |mut mapping, outer| {
             let recipients = self.recipients(&mapping, outer);
-            for key in mapping.credentials() {
+            for key in mapping.credentials().into_iter().filter(|_| !recipients.is_on_agent) {
                 self.resolve_key(&mut mapping, key, &recipients, &mut bindings, problems);
             }
             recipients
@@ -71,6 +73,7 @@ impl Resolver<'_> {
             servers: outer.servers.clone(),
             has_unknown_server: outer.has_unknown_server,
             job: outer.job.clone(),
+            is_on_agent: outer.is_on_agent,
             targets: Rc::clone(&outer.targets),
             global: outer.global.clone(),
             receivers: Vec::new(),
@@ -90,6 +93,7 @@ impl Resolver<'_> {
         } else if mapping.declares("job_name") {
             inner.job = values.get("job_name").and_then(|name| word(name).ok());
             inner.has_unknown_server = inner.job.is_none();
+            inner.is_on_agent = values.get("probe_agent").is_some_and(|name| !name.is_null());
             inner.targets = destinations::static_targets(&Value::Object(values.clone())).into();
         } else if destinations::has_address(mapping.keys) {
             // Only integrations inherit, and only they have this key.

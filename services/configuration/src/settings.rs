@@ -14,6 +14,7 @@ use model::{
     spec::Defaults,
 };
 use pager::OtherReceivers;
+use profiles::Catalog;
 use serde_json::{Value, json};
 use series::Quotas;
 
@@ -35,6 +36,8 @@ pub struct Settings {
     pub actions: Arc<[actions::Action]>,
     /// Forecasts, anomalies and recommendations.
     pub analysis: analyzer::Settings,
+    /// The service profiles, and the jobs that ask for them.
+    pub profiles: Arc<Catalog>,
     /// The public status pages.
     pub status_pages: Vec<status::StatusPage>,
     /// The links to logs and traces.
@@ -89,6 +92,7 @@ pub fn keys(actions: Key) -> Vec<Key> {
         analyzer::KEY,
         status::StatusPage::KEY,
         dashboard::KEY,
+        profiles::KEY,
         config::links::KEY,
         Quotas::KEY,
         Key::new("alerts", ValueType::Object(&pager::KEYS), alerts),
@@ -189,16 +193,19 @@ impl Decoder<'_> {
     /// Reports every problem to the context. An invalid value counts as absent.
     pub(crate) fn decode(&self, mut document: Value, context: &Context<'_>) -> Settings {
         let problems = context.problems;
+        let written_jobs = document["history"]["scrape_configs"].clone();
         let bindings = self.secrets.resolve(self.build.keys, &mut document, problems);
         let mut root = Fields::new(&document, "", problems).expect("settings are a mapping");
         let table = Table::of(&mut root, self.build.keys);
-        let history = self.history(&table, context, bindings);
+        let mut history = self.history(&table, context, bindings);
+        history.retain_written_access(&written_jobs);
         dashboard::validate_all(&mut root);
         let settings = Settings {
-            alerts: Arc::new(self.alerts(&table, context, &history.alerting)),
+            alerts: Arc::new(self.alerts(&table, context, &history)),
             actions: actions::decode(&table, context, self.build.actions).into(),
             analysis: analyzer::Settings::decode(&table),
             status_pages: status::StatusPage::decode_all(&table),
+            profiles: Arc::new(catalog(&mut root, &document, &history, problems)),
             links: config::links::decode(&table),
             defaults: context.defaults(&mut root),
             history,
@@ -231,7 +238,7 @@ impl Decoder<'_> {
         &self,
         root: &Table<'_>,
         context: &Context<'_>,
-        prometheus: &history::Alerting,
+        history: &history::Settings,
     ) -> pager::Settings {
         let document = |file: &Path, decode: &mut dyn FnMut(&mut Fields<'_>)| {
             self.included.document(Section::Alerts, file, &mut |value, problems| {
@@ -255,10 +262,38 @@ impl Decoder<'_> {
             read_template: &|file| self.included.template(file),
             receivers: self.receivers,
             default_url: self.default_url.to_owned(),
-            prometheus,
+            prometheus: &history.alerting,
+            log_stores: &history.log_stores,
         };
         pager::Settings::decode(&root.section("alerts"), &context)
     }
+}
+
+fn catalog(
+    root: &mut Fields<'_>,
+    document: &Value,
+    history: &history::Settings,
+    problems: &Problems,
+) -> Catalog {
+    let mut catalog = Catalog::decode(root, problems, dashboard::validate);
+    for (name, profile, scope) in history.jobs_with_profile() {
+        if profile != profiles::AUTO
+            && let Err(reason) = catalog.find(scope, profile)
+        {
+            let jobs = kind::SCRAPE_JOBS;
+            let index = jobs
+                .items(document)
+                .iter()
+                .position(|job| jobs.name_of(job).as_deref() == Some(name));
+            match index {
+                Some(index) => problems.report(format!("{}/{index}/profile", jobs.list), reason),
+                None => problems.report("/history", format!("the job {name}: {reason}")),
+            }
+        }
+        let job = profiles::Job { profile: profile.to_owned(), scope: scope.clone() };
+        catalog.jobs.insert(name.to_owned(), job);
+    }
+    catalog
 }
 
 /// An unavailable secret has its own error, so the warning about its substitute adds nothing.

@@ -153,6 +153,10 @@ impl Editor {
         kind.items_mut(&mut wrapped).push(document.clone());
         let root = format!("{}/0", kind.list);
         each_mapping(build.keys, &mut wrapped, |mapping| {
+            // An agent has its own secrets, but nodes discover its targets.
+            if !document["probe_agent"].is_null() && !mapping.at.contains("_sd_configs") {
+                return;
+            }
             for key in mapping.credentials().into_iter().map(|key| format!("{key}_secret")) {
                 let name = mapping.values.get(&key).and_then(|name| word(name).ok());
                 if let Some(name) =

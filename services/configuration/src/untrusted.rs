@@ -26,6 +26,9 @@ pub(crate) fn rejected_keys(keys: &'static [Key], document: &Value) -> Vec<Probl
                 Some(name) => {
                     Some(format!("{NO_FILES}; use `{name}_secret`, or give the value itself"))
                 }
+                None if name == "kubernetes_sd_configs" && mapping.values.contains_key("scope") => {
+                    Some("a team's job finds its pods with `resource_sd_configs`".to_owned())
+                }
                 None => reason(mapping.at, name, value),
             };
             found.extend(detail.map(|detail| Problem { pointer: child(mapping.at, name), detail }));

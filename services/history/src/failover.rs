@@ -11,11 +11,12 @@ mod route;
 
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use serde::{Serialize, de::DeserializeOwned};
 use url::{Position, Url};
 
 use crate::Shared;
 pub(crate) use call::{MAX_CALLS, MAX_RESPONSE_BYTES, register};
+pub(crate) use endpoint::Failure;
 pub(crate) use route::{Route, own_reason};
 
 /// A request that any node can send, and that is safe to repeat.
@@ -57,16 +58,6 @@ pub(crate) enum Overlap {
     AfterFailure,
     /// Also if a probe fails during the request, whose own timeout is too long to wait for.
     AfterFailedProbe,
-}
-
-#[derive(Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
-pub(crate) enum Failure {
-    /// The node's network, resolver or credentials may be at fault, so another node tries.
-    #[error("{0}")]
-    Unreachable(String),
-    /// The server or the configuration is at fault.
-    #[error("{0}")]
-    Final(String),
 }
 
 /// Returns the host and port of a URL, unless they mean a different server on each node.

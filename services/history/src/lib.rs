@@ -23,6 +23,7 @@ mod import;
 mod ingest;
 mod keyframes;
 mod leader;
+mod logs;
 mod metrics;
 mod otlp;
 mod peers;
@@ -60,6 +61,7 @@ pub use cache::{RangeQuery, RangeResponse};
 pub use endpoint::{Endpoint, body as read_response};
 pub use external::{ExternalPeriod, ExternalStatus, is_local_metric};
 pub use import::{Imported, ReadBack};
+pub use logs::{LogQuery, LogStore};
 pub use problems::Problem;
 pub use push::PushMethod;
 pub use query::{QUERY_TIMEOUT, QueryContext};
@@ -67,7 +69,7 @@ pub use reload::RELOADABLE_KEYS;
 pub use reports::{AGENT_LABEL, AgentReport, AgentWriter};
 pub use resources::{ITEM, PREFIX, series_name, was_selected};
 pub use scrape::{
-    NoTargets, TargetState,
+    AgentScrapes, NoTargets, PreviewError, TargetState,
     discovery::{ListTargets, kubernetes::KubernetesApi},
 };
 pub use settings::{

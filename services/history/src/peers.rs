@@ -14,6 +14,7 @@ use tokio::time::Instant;
 use crate::{
     History, Shared, Unavailable, clock, failover,
     forward::WriteRequest,
+    logs::LogRequest,
     remote_read::ReadRequest,
     scrape::{ScrapeRequest, discovery::DiscoveryRequest},
 };
@@ -95,10 +96,12 @@ impl History {
         self.register_leader_call();
         clock::register(&self.0);
         crate::external::register(&self.0);
+        crate::scrape::listing::register(&self.0);
         failover::register::<ScrapeRequest>(&self.0);
         failover::register::<DiscoveryRequest>(&self.0);
         failover::register::<WriteRequest>(&self.0);
         failover::register::<ReadRequest>(&self.0);
+        failover::register::<LogRequest>(&self.0);
     }
 
     async fn handle_peer_request(&self, bytes: &[u8]) -> Result<Vec<u8>, Unavailable> {

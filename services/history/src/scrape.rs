@@ -1,16 +1,21 @@
 //! Scraping. Every node discovers the targets of each job, and the leader of the shard that a target hashes to scrapes
-//! it, through another node if it cannot reach the target.
+//! it, through another node if it cannot reach the target. The target of an agent is fetched there, and stored by
+//! the node that holds its connection.
 //!
 //! Invariant: a sample has its scheduled scrape time, which depends only on the target. So two leaders never double the
 //! samples.
 
+mod agents;
 mod cache;
 mod commit;
 pub(crate) mod discovery;
 mod fetch;
 mod keyframes;
 mod limits;
+pub(crate) mod listing;
 mod no_targets;
+mod preview;
+mod profiles;
 mod protocols;
 pub(crate) mod relabel;
 mod request;
@@ -26,30 +31,33 @@ use std::{
     time::Duration,
 };
 
-use model::{Millis, ShardId};
+use endpoint::scrape::until_next_slot;
+use model::{Millis, ResourceId, ShardId, WallTime, agent::agent_id};
 use parking_lot::Mutex;
-use series::Labels;
+use serde_json::Value;
+use series::{Labels, Scope};
 use tokio::{
     sync::{Semaphore, watch},
     time::sleep,
 };
 use tracing::{debug, warn};
 
-use crate::{History, Shared, endpoint::HttpAccess, failover::Route};
+use crate::{Shared, endpoint::HttpAccess, failover::Route};
+pub use agents::AgentScrapes;
 use cache::Cache;
 pub(crate) use discovery::{Discovered, Discovery, Failover, Owner};
 pub(crate) use limits::Limits;
 pub use no_targets::NoTargets;
+pub use preview::PreviewError;
 pub(crate) use protocols::Protocols;
 use relabel::Relabel;
 pub(crate) use request::ScrapeRequest;
 pub(crate) use samples::REPORT_SERIES;
-use target::{Plan, Target};
+use target::{Place, Plan, Target};
 
 const MAX_TARGETS: usize = 20_000;
-/// Scrapes start in groups, this many milliseconds apart, because one that wakes the node alone finds the CPU's caches
-/// cold. Larger groups would show in `scrape_duration_seconds`.
-const PHASE_STEP_MS: u64 = 100;
+/// The limit for a job with a `scope`, which a team's user can save.
+const MAX_TEAM_TARGETS: usize = 2_000;
 
 /// An entry of `scrape_configs`.
 #[derive(Debug, Clone)]
@@ -69,9 +77,24 @@ pub(crate) struct Job {
     pub(crate) protocols: Protocols,
     pub(crate) limits: Limits,
     pub(crate) access: HttpAccess,
+    /// The keys of `access` as they are written, for agents. They never get the value of a node's secret.
+    pub(crate) written_access: Value,
+    pub(crate) agent: Option<String>,
+    pub(crate) scope: Scope,
+    pub(crate) profile: Option<String>,
     pub(crate) discoveries: Vec<Discovery>,
     pub(crate) relabel: Relabel,
     pub(crate) metric_relabel: Relabel,
+}
+
+impl Job {
+    pub(crate) fn selects_resources(&self) -> bool {
+        self.discoveries.iter().any(|one| matches!(one, Discovery::Resources(_)))
+    }
+
+    fn may_use_agents(&self) -> bool {
+        self.agent.is_some() || self.selects_resources()
+    }
 }
 
 /// A target, and its last scrape by this node.
@@ -79,6 +102,14 @@ pub(crate) struct Job {
 pub struct TargetState {
     /// Name of the job.
     pub job: String,
+    /// The job's team.
+    pub scope: Scope,
+    /// The agent that scrapes it.
+    pub agent: Option<String>,
+    /// True if it is not scraped now, as while its agent is disconnected. `error` says why.
+    pub is_unmonitored: bool,
+    /// Its agent, and the resource from which it was discovered.
+    pub parents: Vec<ResourceId>,
     /// Labels added to its series.
     pub labels: Labels,
     /// Scrape URL, with secrets redacted.
@@ -95,6 +126,40 @@ pub struct TargetState {
     pub error: Option<String>,
 }
 
+impl TargetState {
+    fn idle(target: &Target, plan: &Plan) -> Self {
+        Self {
+            job: plan.job.name.clone(),
+            scope: plan.job.scope.clone(),
+            agent: plan.agent().map(str::to_owned),
+            is_unmonitored: plan.place == Place::Nowhere,
+            parents: plan.agent().map(agent_id).into_iter().chain(plan.resource.clone()).collect(),
+            labels: target.labels.clone(),
+            url: model::redact::url(&target.url),
+            interval: plan.interval,
+            timeout: plan.timeout,
+            error: plan.error.clone(),
+            ..Self::default()
+        }
+    }
+
+    /// Records a scrape, and logs the first of a run of failures.
+    fn record(&mut self, at: i64, seconds: f64, error: Option<String>) {
+        let was_failing = self.at.is_some() && self.error.is_some();
+        if let Some(reason) = error.as_ref().filter(|_| !was_failing) {
+            warn!(
+                job = self.job,
+                url = self.url,
+                reason,
+                "a scrape has failed, or some of its samples were rejected"
+            );
+        }
+        self.at = Some(at);
+        self.seconds = seconds;
+        self.error = error;
+    }
+}
+
 struct KnownTarget {
     state: TargetState,
     /// For scrapes on behalf of other nodes.
@@ -108,6 +173,7 @@ pub(crate) struct TargetStates {
     /// Limits the number of response bodies read concurrently.
     body_reads: Arc<Semaphore>,
     commits: OnceLock<commit::Queue>,
+    agents: agents::Registry,
 }
 
 impl Default for TargetStates {
@@ -117,23 +183,15 @@ impl Default for TargetStates {
             empty_jobs: Mutex::default(),
             body_reads: Arc::new(Semaphore::new(16)),
             commits: OnceLock::new(),
+            agents: agents::Registry::default(),
         }
-    }
-}
-
-impl History {
-    /// Returns all targets that this node has discovered.
-    #[must_use]
-    pub fn targets(&self) -> Vec<TargetState> {
-        self.0.targets.all.lock().values().map(|known| known.state.clone()).collect()
     }
 }
 
 /// Waits for the next time that is about `phase` after a multiple of the interval, and returns it.
 pub(crate) async fn next_slot(shared: &Shared, interval: Millis, phase: u64) -> i64 {
     let now = shared.now();
-    let phase = phase % interval.0 / PHASE_STEP_MS * PHASE_STEP_MS;
-    let wait = interval.0 - now.cast_unsigned().wrapping_sub(phase) % interval.0;
+    let wait = until_next_slot(WallTime(now), interval, phase).0;
     // The extra millisecond prevents returning the same time twice.
     sleep(Duration::from_millis(wait + 1)).await;
     now + wait.cast_signed()
@@ -150,9 +208,11 @@ pub(crate) async fn run(shared: Arc<Shared>, mut jobs: watch::Receiver<Arc<Job>>
             let failover =
                 Failover { shared: &shared, owner: Owner::Job { definition: job.definition } };
             found.refresh(&job.name, &job.discoveries, Some(failover)).await;
-            let (wanted, is_truncated) = target::plan(&job, found.targets(), MAX_TARGETS);
+            let max = if job.scope.is_all() { MAX_TARGETS } else { MAX_TEAM_TARGETS };
+            let (mut wanted, is_truncated) = target::plan(&job, found.targets(), max);
+            wanted.values_mut().for_each(|plan| plan.authorize(&shared.shards));
             if !std::mem::replace(&mut was_truncated, is_truncated) && is_truncated {
-                warn!(job = job.name, "only {MAX_TARGETS} targets of a job are scraped; split it");
+                warn!(job = job.name, "only {max} targets of a job are scraped; split it");
             }
             let reason = wanted.is_empty().then(|| NoTargets::of(&job, &found));
             shared.targets.empty_jobs.lock().insert(job.name.clone(), reason);
@@ -189,67 +249,62 @@ async fn scrape_loop(shared: Arc<Shared>, target: Target, mut plans: watch::Rece
     let role = shared.shards.role(ShardId((hash >> 32) as u32 % shared.shards.shard_count()));
     let mut plan = plans.borrow_and_update().clone();
     let (key, mut cache) = ((plan.job.name.clone(), target.clone()), Cache::default());
-    let idle = |plan: &Plan| TargetState {
-        job: plan.job.name.clone(),
-        labels: target.labels.clone(),
-        url: model::redact::url(&target.url),
-        interval: plan.interval,
-        timeout: plan.timeout,
-        error: plan.error.clone(),
-        ..TargetState::default()
+    let mut state = TargetState::idle(&target, &plan);
+    let publish = |state: &TargetState, plan: &Plan| {
+        let known = KnownTarget { state: state.clone(), plan: plan.clone() };
+        shared.targets.all.lock().insert(key.clone(), known);
     };
-    let publish = |state, plan: &Plan| {
-        shared.targets.all.lock().insert(key.clone(), KnownTarget { state, plan: plan.clone() });
+    let is_own = |plan: &Plan| match &plan.place {
+        Place::Leader => role.borrow().is_leader(),
+        Place::Node(name) => {
+            shared.peers().is_empty()
+                || shared.shards.node_named(name) == Some(shared.shards.node_id())
+        }
+        Place::Agent(_) | Place::Nowhere => false,
     };
     debug!(job = plan.job.name, url = %model::redact::url(&target.url), "target added");
-    publish(idle(&plan), &plan);
+    publish(&state, &plan);
+    shared.targets.agents.insert(&target, &plan);
     let mut route = Route::default();
-    let mut was_failing = false;
     loop {
         let time = tokio::select! {
             biased;
             changed = plans.changed() => changed.map(|()| None),
-            time = next_slot(&shared, plan.interval, hash) => Ok(Some(time)),
+            time = next_slot(&shared, plan.interval, hash), if plan.agent().is_none() => Ok(Some(time)),
         };
         let Ok(time) = time else {
             debug!(job = plan.job.name, url = %model::redact::url(&target.url), "target dropped");
             break;
         };
         let Some(time) = time else {
-            plan = plans.borrow_and_update().clone();
+            let old = std::mem::replace(&mut plan, plans.borrow_and_update().clone());
+            if old.place != plan.place {
+                shared.targets.agents.remove(&target, &old);
+            }
+            shared.targets.agents.insert(&target, &plan);
             cache.invalidate();
             route = Route::default();
-            if let Some(known) = shared.targets.all.lock().get_mut(&key) {
-                known.plan = plan.clone();
-            }
+            state = TargetState::idle(&target, &plan);
+            publish(&state, &plan);
             continue;
         };
-        let mut state = idle(&plan);
-        if role.borrow().is_leader() {
-            (state.seconds, state.error) =
-                Box::pin(fetch::scrape(&shared, (&target, &plan), &route, time, &mut cache)).await;
-            state.at = Some(time);
+        if is_own(&plan) {
+            let request = ScrapeRequest { target: target.clone(), plan: plan.clone() };
+            let (seconds, error) =
+                Box::pin(fetch::scrape(&shared, request, &route, time, &mut cache)).await;
+            state.record(time, seconds, error);
         } else {
             cache = Cache::default();
             route = Route::default();
+            state = TargetState::idle(&target, &plan);
         }
-        if let Some(reason) = state.error.as_ref().filter(|_| !was_failing) {
-            warn!(
-                job = state.job,
-                url = state.url,
-                reason,
-                "a scrape has failed, or some of its samples were rejected"
-            );
-        }
-        was_failing = state.error.is_some();
-        publish(state, &plan);
+        publish(&state, &plan);
     }
+    shared.targets.agents.remove(&target, &plan);
     shared.targets.all.lock().remove(&key);
     // The target's new node has its own queue, whose samples these markers could overtake.
-    if shared.external_since().is_some() && !role.borrow().is_leader() {
+    if shared.external_since().is_some() && !is_own(&plan) {
         return;
     }
-    let stale_markers = cache.stale_markers(shared.now());
-    // Without these staleness markers, the series would end only after the five-minute lookback.
-    let _ = shared.write_with_retries(stale_markers, plan.interval.as_duration()).await;
+    Box::pin(store::end_series(&shared, &plan, &cache)).await;
 }

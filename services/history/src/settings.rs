@@ -4,6 +4,7 @@ mod access;
 pub(crate) mod cache;
 mod discovery;
 mod external;
+mod log_stores;
 mod monitors;
 mod otlp;
 mod prometheus;
@@ -18,16 +19,17 @@ use std::{
     sync::Arc,
 };
 
+use ::endpoint::keys::LABELS;
 use model::{
     Millis,
-    decode::{Problems, word},
-    kind::{CustomType, Key, PATH, Table, ValueType},
+    decode::Problems,
+    kind::{Key, PATH, Table, ValueType},
 };
 use serde_json::{Value, json};
 use series::{Labels, Limits, Quotas, Rollup};
 
 use crate::{
-    Endpoint,
+    Endpoint, LogStore,
     scrape::{Job, discovery::ListTargets, relabel::Relabel},
 };
 pub use external::External;
@@ -92,6 +94,7 @@ pub const KEYS: &[Key] = &[
         ValueType::Object(external::KEYS),
         "A store such as Thanos, which holds scraped and pushed samples instead of the nodes.",
     ),
+    log_stores::KEY,
     Key::new(
         "read_url",
         ValueType::Shorthand(access::ENDPOINT),
@@ -176,12 +179,6 @@ const QUEUE: &[Key] = &[Key::new(
     "Samples that are older when their turn comes are not sent.",
 )];
 
-/// Validated by [`labels`].
-const LABELS: ValueType = ValueType::Custom(&CustomType {
-    read: |value| labels(value).map(|_| value.clone()),
-    schema: || json!({"title": "map of strings", "type": "object"}),
-});
-
 /// Configuration of the history service.
 #[derive(Debug, Clone)]
 pub struct Settings {
@@ -193,6 +190,8 @@ pub struct Settings {
     pub read_url: Option<Endpoint>,
     /// The store for scraped and pushed samples. [`crate::History::external`] returns the one in use.
     pub external: Option<Arc<External>>,
+    /// The stores of log lines.
+    pub log_stores: Vec<Arc<LogStore>>,
     /// The rules and Alertmanagers of `prometheus_config_file`.
     pub alerting: Alerting,
     /// The top-level section `quotas`, which the configuration loader sets. A reload applies it.
@@ -269,6 +268,7 @@ impl Settings {
                 .table("external")
                 .and_then(|one| external::decode(&one, context))
                 .map(Arc::new),
+            log_stores: log_stores::decode(table, context),
             remote_write: table.each("remote_write", |one| receiver(one, context)),
             scrape_configs: table.each("scrape_configs", |one| scrape::job(one, context)),
             monitor_files: table.each("monitor_files", |one| monitors::file(one, context)),
@@ -343,15 +343,6 @@ fn receiver(table: &Table<'_>, context: &SettingsContext<'_>) -> Option<RemoteWr
 }
 
 pub(crate) fn labels(value: &Value) -> Result<Labels, String> {
-    let pairs = match value {
-        Value::Null => Vec::new(),
-        Value::Object(all) => all
-            .iter()
-            // As in Prometheus, a label without a value is no label.
-            .filter(|(_, value)| !value.is_null())
-            .map(|(name, value)| Ok((name, word(value)?)))
-            .collect::<Result<_, String>>()?,
-        _ => return Err("expected labels, such as {team: shop}".to_owned()),
-    };
-    Ok(Labels::of(pairs.iter().map(|(name, value)| (&***name, &**value))))
+    let pairs = ::endpoint::keys::labels(value)?;
+    Ok(Labels::of(pairs.iter().map(|(name, value)| (&**name, &**value))))
 }

@@ -7,5 +7,7 @@ mod checks;
 mod dependencies;
 mod enrolment;
 mod hosts;
+mod logs;
+mod scrapes;
 mod silence;
 mod simulated;

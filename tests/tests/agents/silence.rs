@@ -129,7 +129,7 @@ async fn semantics_30_every_leader_reaches_an_agent_and_the_loss_of_its_node_is_
 }
 
 /// Starts three nodes behind proxies. Also returns their indexes, sorted by node id.
-async fn cluster_with_proxies() -> Result<(Cluster, Vec<Proxy>, [usize; 3])> {
+pub(crate) async fn cluster_with_proxies() -> Result<(Cluster, Vec<Proxy>, [usize; 3])> {
     let config = Config::new().shards(3);
     let (mut cluster, mut proxies) = (Cluster::prepare(3, &config)?, Vec::new());
     for peer in cluster.membership(0, "n1").peers {

@@ -65,6 +65,7 @@ impl Identity {
             secret: Secret::generate(),
             token: Some(token.secret.clone()),
             instance: 1,
+            can_scrape: false,
         };
         Ok(Self { token, hello })
     }
@@ -138,6 +139,7 @@ impl Connection {
                         self.sender.send(&FromAgent::Response(number, response)).await?;
                     }
                     FromNode::Rejected { reason, .. } => return Ok(reason),
+                    FromNode::AssignScrapes(_) => anyhow::bail!("version 0.3.0 cannot decode this"),
                     FromNode::Welcome { .. } | FromNode::Ack(_) => {}
                 }
             }
@@ -150,6 +152,7 @@ fn response_to(request: Request, state: &mut State) -> Response {
     match request {
         Request::Ping => Response::Status(Status::default()),
         Request::Details(_) => Response::Details(None),
+        Request::Scrape(..) => panic!("version 0.3.0 cannot decode this"),
         Request::Action(..) => Response::Error("no actions".to_owned()),
         Request::Inherit(_, rows) => {
             state.inherited += rows.len();

@@ -1,4 +1,4 @@
-//! Scraping of pods based on their annotations.
+//! Scraping of pods based on their annotations, or as resources.
 
 use std::{fs, time::Duration};
 
@@ -7,7 +7,7 @@ use axum::{Router, routing::get};
 use bellwether_tests::{
     Config, Node, eventually,
     history::Api,
-    kubernetes::objects::{namespace, pod},
+    kubernetes::{User, objects::{namespace, pod}},
 };
 use serde_json::json;
 use tokio::net::TcpListener;
@@ -28,7 +28,7 @@ async fn integration_kubernetes_only_annotated_pods_are_scraped_at_their_annotat
     for (name, scrape) in [("cart", "true"), ("quiet", "false")] {
         // No kubelet manages this node, so the status is not overwritten.
         let mut object = pod("shop", name, "nowhere");
-        object["metadata"]["labels"] = json!({"app.kubernetes.io/name": "web"});
+        object["metadata"]["labels"] = json!({"app.kubernetes.io/name": "web", "own": name});
         object["metadata"]["annotations"] = json!({"prometheus.io/scrape": scrape, "prometheus.io/port": port, "prometheus.io/path": "/own"});
         plane.api().apply(&object).await?;
         let running = json!({"status": {"phase": "Running", "podIP": "127.0.0.1"}});
@@ -41,14 +41,19 @@ async fn integration_kubernetes_only_annotated_pods_are_scraped_at_their_annotat
         "bearer_token_file": token, "tls_config": {"ca_file": ca_file}});
     let job = json!({"job_name": "pods", "scrape_interval": "1s", "kubernetes_sd_configs": [cluster],
         "relabel_configs": [{"action": "labelmap", "regex": "__meta_kubernetes_pod_label_(.+)"}]});
-    let node = Node::start(
-        &Config::new().extra(&format!("history: {}", json!({"scrape_configs": [job]}))),
-    )
-    .await?;
+    let selecting = json!({"job_name": "selected", "scrape_interval": "1s", "metrics_path": "/own",
+        "resource_sd_configs": [{"selector": "own=cart", "port": port.parse::<u16>()?}]});
+    let source = json!({"name": "prod", "kubeconfig": plane.kubeconfig(User::Admin, None)?});
+    let history = json!({"scrape_configs": [job, selecting]});
+    let sections =
+        format!("history: {history}\nsources: [{{ kubernetes: {source} }}]\ntargets: {{ allow: [127.0.0.1] }}");
+    let node = Node::start(&Config::new().extra(&sections)).await?;
     let api = Api::at(&node.address());
     let scraped =
         || api.value("orders{namespace='shop', pod='cart', app_kubernetes_io_name='web'}");
     assert_eq!(eventually("the pod is scraped", Duration::from_secs(60), scraped).await?, 5.0);
+    let selected = || api.value("orders{job='selected', resource_id=~'pod:.*cart'}");
+    eventually("its resource is scraped", Duration::from_secs(60), selected).await?;
     assert!(!api.get("targets", &[]).await?.success()?.text.contains("quiet"));
     Ok(())
 }

@@ -2,7 +2,7 @@
 
 import { encodeSegment } from "../base/url";
 import { errorMessage, INFRASTRUCTURE, send } from "./client";
-import type { CheckGuess, CheckTest, ExportedDeclaration } from "./schemas";
+import type { CheckGuess, CheckTest, ExportedDeclaration, RecognizedExporter } from "./schemas";
 import type { Resource } from "./types";
 
 export const resourcePath = (id: string): string => `${INFRASTRUCTURE}/resources/${encodeSegment(id)}`;
@@ -18,6 +18,7 @@ export const guessCheck = (target: string) =>
     throw new Error(errorMessage(error).replace(/^\/target:/, "This address"));
   });
 export const testCheck = (declaration: object) => post<CheckTest>("test", declaration);
+export const recognizeExporter = (declaration: object) => post<RecognizedExporter>("exporter", declaration);
 export const validateCheck = (declaration: object) => post<ExportedDeclaration>("validate", declaration);
 
 export type SavedDeclaration = ExportedDeclaration & { etag: string };

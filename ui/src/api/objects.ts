@@ -43,11 +43,11 @@ export interface Kind {
   noun: string;
   /** True if the list has each object's state instead of its settings. */
   listsState?: boolean;
-  /** True if it cannot have a scope, so that only admins without a selector manage it. */
-  isClusterWide?: boolean;
   /** True if only those who may change an object can read its settings. */
   isSensitive?: boolean;
 }
+
+export const SCRAPE_JOBS: Kind = { plural: "scrape-jobs", noun: "scrape job", isSensitive: true };
 
 export const objectPath = (kind: Kind, name: string): string => `/api/v1/${kind.plural}/${encodeSegment(name)}`;
 

@@ -28,7 +28,11 @@ pub(crate) async fn guess_check(
     let mut declaration = found.declaration;
     declaration["labels"] = json!(scope_labels(&api));
     let (host, port, password_removed) = (found.host, found.port, found.had_password);
-    Ok(Json(CheckGuess { declaration, host, port, password_removed }))
+    let url = declaration["check"]["http"]["url"].as_str();
+    // Until all nodes are upgraded, the API cannot save a job.
+    let is_exporter = api.shards().rules_version() >= raft::CONFIG_RULES
+        && url.is_some_and(super::exporter::has_metrics_path);
+    Ok(Json(CheckGuess { declaration, is_exporter, host, port, password_removed }))
 }
 
 fn read(body: &Value) -> Result<GuessRequest, ApiError> {

@@ -192,6 +192,28 @@ pub struct CheckGuess {
     pub port: Option<u16>,
     /// True if the target had a password. It is discarded: a check names an entry of `secrets` instead.
     pub password_removed: bool,
+    /// True if the URL has the usual path of an exporter, such as `/metrics`.
+    pub is_exporter: bool,
+}
+
+/// The scrape job for the URL of an HTTP check, and what one scrape of it found.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct RecognizedExporter {
+    /// The name of the job.
+    pub name: String,
+    /// The body for `PUT /api/v1/scrape-jobs/{name}`.
+    #[schema(value_type = std::collections::BTreeMap<String, Value>)]
+    pub job: Value,
+    /// The same as a configuration file.
+    pub yaml: String,
+    /// The titles of the profiles that recognize the exporter.
+    pub products: Vec<String>,
+    /// The number of metric names.
+    pub metrics: usize,
+    /// The reason why the scrape failed. The job then recognizes the product once it responds.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub error: Option<String>,
 }
 
 /// The result of one run of a check.

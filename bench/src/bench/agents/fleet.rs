@@ -152,6 +152,7 @@ impl Agent {
             secret: Secret::generate(),
             token: Some(shared.token.secret.clone()),
             instance: rand::random(),
+            can_scrape: false,
         };
         let (progress, reached, rounds, in_doubt, reports, in_flight) = Default::default();
         let (shared, turn) = (Arc::clone(shared), number);
@@ -224,7 +225,7 @@ impl Agent {
                 self.shared.acknowledged.fetch_add(mem::take(&mut self.in_flight), Relaxed);
             }
             FromNode::Rejected { reason, .. } => bail!(reason),
-            FromNode::Welcome { .. } | FromNode::Assign(_) => {}
+            FromNode::Welcome { .. } | FromNode::Assign(_) | FromNode::AssignScrapes(_) => {}
         }
         if self.in_flight == 0 && !self.reports.is_empty() {
             self.in_flight = self.reports.len();

@@ -3,6 +3,7 @@
 use kit::source::PROVIDER_ID;
 use model::{
     Labels, Metrics, ResourceId, ResourceSpec, ResourceType,
+    change::Runtime,
     outcome::sanitize,
     selector::{MAX_KEY, MAX_VALUE},
     spec::{MAX_LABELS, MAX_PARENTS},
@@ -97,6 +98,8 @@ pub struct CloudResource {
     pub attributes: Vec<(&'static str, String)>,
     /// The tags; `None` if the resource cannot be tagged, in which case `tags:` does not exclude it.
     pub tags: Option<Vec<(String, String)>>,
+    /// The private IP address or host name of an instance; empty if it is unknown.
+    pub address: String,
     /// The resources that this one depends on.
     pub depends_on: Vec<ResourceId>,
     /// Metrics that came with the listing.
@@ -123,6 +126,7 @@ impl CloudResource {
             region: None,
             attributes: Vec::new(),
             tags: None,
+            address: String::new(),
             depends_on: Vec::new(),
             metrics: Metrics::default(),
             metric_target: None,
@@ -162,6 +166,8 @@ impl CloudResource {
         spec.labels = self.limit_labels(labels, settings);
         spec.region = self.region.as_deref().map(sanitize);
         spec.depends_on = self.depends_on.iter().take(MAX_PARENTS).cloned().collect();
+        let is_reachable = !self.address.is_empty() && self.usage == Usage::Used;
+        spec.runtime = is_reachable.then(|| Runtime::at(sanitize(&self.address)));
         spec.policy.thresholds.clone_from(&settings.thresholds);
         Some(spec)
     }

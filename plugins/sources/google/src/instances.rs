@@ -108,6 +108,7 @@ fn to_resource(
         compute::location(instance).1,
         resource.name
     ));
+    resource.address = text(&instance["networkInterfaces"][0]["networkIP"]).to_owned();
     resource.depends_on = items(&instance["disks"])
         .iter()
         .filter_map(|disk| compute::id_from_link(Kind::Volume, text(&disk["source"])))

@@ -30,6 +30,7 @@ impl Cluster {
             since: WallTime(0),
             status: Status::default(),
             has_clone: false,
+            can_scrape: true,
         };
         self.directory.update(node, "web1", Presence::Connected(connection), self.now);
     }

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use endpoint::scrape::AgentScrape;
 use history::AgentReport;
 use kit::series::{Report, Samples};
 use link::protocol::{Record, SeriesReport};
@@ -19,6 +20,7 @@ const MAX_TARGET_BYTES: usize = 2_048;
 #[derive(Default)]
 pub(super) struct Sorted {
     pub(super) reports: Vec<AgentReport>,
+    pub(super) scrapes: Vec<AgentScrape>,
     pub(super) results: Vec<LateResult>,
     /// The time of the oldest valid record.
     pub(super) oldest: WallTime,
@@ -37,20 +39,20 @@ impl Sorted {
     }
 
     fn add(&mut self, record: &Record, now: WallTime) -> Result<(), String> {
-        let (Record::Result(LateResult { at, .. }) | Record::Series { at, .. }) = record;
-        validate_time(*at, now)?;
+        validate_time(record.at(), now)?;
         match record {
             Record::Result(result) => {
                 let LateResult { resource, at, outcome, metrics } = result.clone();
                 let (outcome, metrics) = (outcome.sanitized(), sanitize::metrics(metrics));
                 self.results.push(LateResult { resource, at, outcome, metrics });
             }
-            Record::Series { target, report, .. } => {
+            Record::Scrape(scrape) => self.scrapes.push(scrape.clone()),
+            Record::Series { target, at, report } => {
                 let (target, report) = (target_labels(target)?, to_report(report));
                 self.reports.push(AgentReport { target, time: at.0, report });
             }
         }
-        self.oldest = self.oldest.min(*at);
+        self.oldest = self.oldest.min(record.at());
         Ok(())
     }
 }

@@ -19,6 +19,7 @@ use super::{
 use crate::{
     Hub, Ingest, assignments,
     handshake::{Receiver, Sender, reject, welcome},
+    scrapes,
 };
 
 /// The bounds of the time between two requests for an agent's status.
@@ -43,7 +44,7 @@ pub(crate) async fn run(
     outgoing: mpsc::Receiver<FromNode>,
 ) {
     let serve = async {
-        session.ended.run_until_cancelled(serve(hub, session, &mut receiver)).await;
+        session.ended.run_until_cancelled(Box::pin(serve(hub, session, &mut receiver))).await;
         hub.publish(session);
         let reason = session.end.get().map(|end| end.reason.as_str());
         info!(agent = session.hello.name, reason, "an agent has disconnected");
@@ -63,6 +64,7 @@ async fn serve(hub: &Hub, session: &Arc<Session>, receiver: &mut Receiver) {
     let others = async {
         tokio::join!(
             assignments::send(hub, session),
+            Box::pin(scrapes::assign(hub, session, &ingest.scrapes)),
             keep_alive(hub, session, &ingest),
             Box::pin(send_time(session, || welcome(hub))),
             store(hub, session, &ingest, current_queue, false),
@@ -189,7 +191,15 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn an_agent_gets_the_current_time_every_hour() {
         let (name, version, secret) = ("web1".to_owned(), String::new(), Secret::generate());
-        let hello = Hello { protocol: VERSION, version, name, secret, token: None, instance: 1 };
+        let hello = Hello {
+            protocol: VERSION,
+            version,
+            name,
+            secret,
+            token: None,
+            instance: 1,
+            can_scrape: true,
+        };
         let (session, mut outgoing) = Session::new(hello, "n1".to_owned(), WallTime(0));
         let start = Instant::now();
         let at = |elapsed| FromNode::Welcome {

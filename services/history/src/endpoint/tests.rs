@@ -69,13 +69,6 @@ async fn serve(reply: impl Fn(&str) -> String + Send + Sync + 'static) -> String
     url
 }
 
-#[test]
-fn an_error_page_does_not_reveal_the_query() {
-    let url = "http://db/write?u=ann&p=hunter2".parse().unwrap();
-    let displayed = without_query("Cannot POST /write?u=ann&amp;p=hunter2", &url);
-    assert_eq!(displayed, "Cannot POST /write?u=***&amp;p=***");
-}
-
 #[tokio::test]
 async fn an_error_page_does_not_reveal_the_credentials() {
     let url = serve(|request| {

@@ -1,10 +1,11 @@
-//! Service discovery: static lists, files, DNS, HTTP, Kubernetes and EC2.
+//! Service discovery: static lists, files, DNS, HTTP, Kubernetes, EC2 and our own resources.
 //!
 //! Invariant: a failed refresh never removes a target.
 
 mod dns;
 pub(crate) mod kubernetes;
 mod request;
+pub(crate) mod resources;
 #[cfg(test)]
 mod tests;
 
@@ -52,6 +53,7 @@ pub(crate) enum Discovery {
     Http(Box<Endpoint>),
     Kubernetes(Box<Kubernetes>),
     Cloud(Cloud),
+    Resources(resources::Resources),
     /// A discovery with its own refresh interval. The others are refreshed with their job.
     Every(Duration, Box<Discovery>),
 }
@@ -91,6 +93,10 @@ impl Discovered {
         self.0.resize_with(discoveries.len(), State::default);
         let mut pending = Vec::new();
         for (index, (state, discovery)) in self.0.iter_mut().zip(discoveries).enumerate() {
+            if let (Discovery::Resources(selected), Some(failover)) = (discovery, failover) {
+                state.targets = selected.find(&failover.shared.shards);
+                continue;
+            }
             let movable = failover.and_then(|Failover { shared, owner }| {
                 let reference = Reference { owner, name: job.to_owned(), index };
                 let request = DiscoveryRequest { reference, discovery: discovery.clone() };
@@ -178,6 +184,7 @@ impl Discovery {
                 (*targets, outcome) = read.await.map_err(|error| error.to_string())?;
                 return outcome;
             }
+            Self::Resources(_) => Err("only a scrape job can select resources".to_owned()),
             Self::Every(..) => Err("a discovery has two refresh intervals".to_owned()),
         }?;
         Ok(())

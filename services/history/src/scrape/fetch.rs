@@ -5,55 +5,94 @@ use std::{
     time::{Duration, Instant},
 };
 
+use endpoint::scrape::{Fetched, Page};
 use wire::DecodeError;
 
 use super::{
-    Plan, Target,
+    Plan,
     cache::Cache,
-    request::{Body, ScrapeRequest, body_permit, max_bytes},
+    request::{ScrapeRequest, max_bytes},
     samples::Scraped,
     store,
 };
-use crate::{Shared, endpoint, failover::Route};
+use crate::{Shared, WriteError, failover::Route};
 
 /// Maximum size of a page of cached lines that is parsed on an async thread.
 const SMALL_PAGE_BYTES: usize = 256 << 10;
 
-impl Body {
-    /// Decompresses the body if the result has at most `max` bytes.
-    fn decompress(&mut self, max: usize) -> Result<(), String> {
-        if self.is_gzip {
-            self.bytes = wire::gunzip(&self.bytes, max).map_err(|error| match error {
-                DecodeError::TooLarge(max) => endpoint::too_long(max),
-                DecodeError::Malformed(reason) => reason,
-            })?;
-            self.is_gzip = false;
-        }
-        Ok(())
-    }
+/// The way in which a scrape has reached this node.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Arrival {
+    /// This node has made the request.
+    Direct,
+    /// An agent has just made it, and waits for the acknowledgement.
+    Upload,
+    /// It is from an agent's spool, and may be days old.
+    Backlog,
+}
 
-    /// Decompresses a small page, and returns false for any other. Pages compress about tenfold.
-    fn decompress_if_small(&mut self, plan: &Plan) -> bool {
-        self.bytes.len() <= SMALL_PAGE_BYTES / if self.is_gzip { 10 } else { 1 }
-            && self.decompress(max_bytes(plan).min(SMALL_PAGE_BYTES)).is_ok()
+/// A finished request.
+pub(super) struct Attempt {
+    pub(super) time: i64,
+    pub(super) seconds: f64,
+    pub(super) fetched: Result<Fetched, String>,
+    pub(super) arrival: Arrival,
+}
+
+/// The problems of a scrape that was stored.
+pub(super) struct Stored {
+    /// The reason why the target is down.
+    pub(super) failure: Option<String>,
+    /// The reason why some samples were not stored.
+    pub(super) rejection: Option<String>,
+}
+
+/// Decompresses a page if the result has at most `max` bytes.
+pub(super) fn decompress(page: &mut Page, max: usize) -> Result<(), String> {
+    if page.is_gzip {
+        page.bytes = wire::gunzip(&page.bytes, max).map_err(|error| match error {
+            DecodeError::TooLarge(max) => endpoint::too_long(max),
+            DecodeError::Malformed(reason) => reason,
+        })?;
+        page.is_gzip = false;
     }
+    Ok(())
+}
+
+/// Decompresses a small page, and returns false for any other. Pages compress about tenfold.
+fn decompress_if_small(page: &mut Page, plan: &Plan) -> bool {
+    page.bytes.len() <= SMALL_PAGE_BYTES / if page.is_gzip { 10 } else { 1 }
+        && decompress(page, max_bytes(plan).min(SMALL_PAGE_BYTES)).is_ok()
 }
 
 /// Scrapes a target, and returns the duration and any error.
 pub(super) async fn scrape(
     shared: &Arc<Shared>,
-    (target, plan): (&Target, &Plan),
+    request: ScrapeRequest,
     route: &Route,
     time: i64,
     cache: &mut Cache,
 ) -> (f64, Option<String>) {
     let began = Instant::now();
-    let request = ScrapeRequest { target: target.clone(), plan: plan.clone() };
     let fetched = route.send(shared, &request).await;
     let seconds = match &fetched {
-        Ok(body) => body.duration.as_secs_f64(),
-        Err(_) => began.elapsed().min(plan.timeout.as_duration()).as_secs_f64(),
+        Ok(fetched) => fetched.duration.as_secs_f64(),
+        Err(_) => began.elapsed().min(request.plan.timeout.as_duration()).as_secs_f64(),
     };
+    let attempt = Attempt { time, seconds, fetched, arrival: Arrival::Direct };
+    match ingest(shared, request, attempt, cache).await {
+        Ok(Stored { failure, rejection }) => (seconds, failure.or(rejection)),
+        Err(error) => (seconds, Some(format!("the samples were not stored: {error}"))),
+    }
+}
+
+/// Parses, relabels and stores a scrape, wherever its page was fetched.
+pub(super) async fn ingest(
+    shared: &Arc<Shared>,
+    ScrapeRequest { target, plan }: ScrapeRequest,
+    Attempt { time, seconds, fetched, arrival }: Attempt,
+    cache: &mut Cache,
+) -> Result<Stored, WriteError> {
     let is_external = shared.external_since().is_some();
     if is_external {
         cache.keyframes.clear();
@@ -61,46 +100,49 @@ pub(super) async fn scrape(
     }
     cache.expire_keyframes(shared.shards.applied_indexes()[0]);
     let is_first = cache.series.is_empty();
+    let scope = plan.job.scope.clone();
+    // An upload is retried as a whole, and waiting for other scrapes would hold up the agent's next one.
+    let spare_time =
+        if arrival == Arrival::Direct { plan.interval.as_duration() } else { Duration::ZERO };
     let (mut scraped, mut permit) = match fetched {
-        Ok(mut body) => {
-            let permit = match body.permit.take() {
-                Some(permit) => permit,
-                None => body_permit(shared).await,
-            };
-            let format = plan.job.protocols.format(body.content_type.as_deref());
-            let is_short = cache.is_warm && body.decompress_if_small(plan);
-            let ScrapeRequest { target, plan } = request;
+        Ok(Fetched { mut page, mut permit, .. }) => {
+            if permit.is_none() {
+                permit = Arc::clone(&shared.targets.body_reads).acquire_owned().await.ok();
+            }
+            let format = plan.job.protocols.format(page.content_type.as_deref());
+            let is_short = cache.is_warm && decompress_if_small(&mut page, &plan);
             let read = move |_: &Shared, cache: &mut Cache| {
-                let page = body.decompress(max_bytes(&plan)).map(|()| (&*body.bytes, format));
-                Scraped::read((&target, &plan), page, (time, seconds), cache)
+                let body = decompress(&mut page, max_bytes(&plan)).map(|()| (&*page.bytes, format));
+                Scraped::read((&target, &plan), body, (time, seconds), cache)
             };
             // More threads than CPUs would be no faster, and each retains its own heap.
             let _decoder =
                 if is_short { None } else { shared.threads.decoders.acquire().await.ok() };
-            let Ok(scraped) = cache.run(shared, is_short, read).await else {
-                return (seconds, None);
-            };
-            (scraped, Some(permit))
+            (cache.run(shared, is_short, read).await?, permit)
         }
-        Err(reason) => (Scraped::read((target, plan), Err(reason), (time, seconds), cache), None),
+        Err(reason) => (Scraped::read((&target, &plan), Err(reason), (time, seconds), cache), None),
     };
     drop(permit.take_if(|_| store::is_small(cache, &scraped)));
     let failure = scraped.failure.take();
-    let interval = plan.interval.as_duration();
-    let stored = if is_external {
-        store::store_externally(shared, scraped, permit.take(), interval).await
-    } else {
-        store::store(shared, cache, scraped, interval).await
+    let stored = async {
+        let over_quota = store::apply_quota(shared, scope, &mut scraped.batch).await?;
+        let admission = if arrival == Arrival::Backlog {
+            store::store_backlog(shared, scraped).await
+        } else if is_external {
+            store::store_externally(shared, scraped, permit.take(), spare_time).await
+        } else {
+            store::store(shared, cache, scraped, spare_time).await
+        };
+        let rejection = over_quota.or(admission?.rejection_message());
+        Ok::<_, WriteError>(Stored { failure, rejection })
     };
+    let stored = stored.await;
     cache.advance();
     drop(permit);
     if is_first && !is_external {
-        share_labels(shared, cache, interval).await;
+        share_labels(shared, cache, spare_time).await;
     }
-    match stored {
-        Ok(admission) => (seconds, failure.or_else(|| admission.rejection_message())),
-        Err(error) => (seconds, Some(format!("the samples were not stored: {error}"))),
-    }
+    stored
 }
 
 /// Frees the cache's own labels at once, so that the next new target reuses their memory. If all targets kept them until

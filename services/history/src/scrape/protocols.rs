@@ -1,11 +1,7 @@
 //! Content negotiation of scrapes.
 
-use reqwest::header::{ACCEPT, ACCEPT_ENCODING, CONTENT_TYPE, HeaderMap, HeaderName};
 use wire::exposition::{Format, Histograms};
 
-use super::Plan;
-
-const TIMEOUT_HEADER: HeaderName = HeaderName::from_static("x-prometheus-scrape-timeout-seconds");
 /// The media type of each of [`Protocols::NAMES`].
 const MEDIA_TYPES: [&str; 5] = [
     "application/vnd.google.protobuf;proto=io.prometheus.client.MetricFamily;encoding=delimited",
@@ -18,8 +14,8 @@ const MEDIA_TYPES: [&str; 5] = [
 /// The formats that a job requests and accepts.
 #[derive(Debug, Clone)]
 pub(crate) struct Protocols {
-    accept: String,
-    wants_gzip: bool,
+    pub(super) accept: String,
+    pub(super) wants_gzip: bool,
     fallback: Format,
     pub(super) histograms: Histograms,
 }
@@ -63,18 +59,4 @@ impl Protocols {
     pub(super) fn format(&self, content_type: Option<&str>) -> Format {
         content_type.and_then(Format::of).unwrap_or(self.fallback)
     }
-}
-
-pub(super) fn content_type(response: &HeaderMap) -> Option<String> {
-    Some(response.get(CONTENT_TYPE)?.to_str().ok()?.to_owned())
-}
-
-pub(super) fn request_headers(Plan { job, timeout, .. }: &Plan) -> HeaderMap {
-    let seconds = timeout.as_duration().as_secs_f64().to_string();
-    let all = [
-        (ACCEPT, &*job.protocols.accept),
-        (ACCEPT_ENCODING, if job.protocols.wants_gzip { "gzip" } else { "identity" }),
-        (TIMEOUT_HEADER, &*seconds),
-    ];
-    all.into_iter().filter_map(|(name, value)| Some((name, value.parse().ok()?))).collect()
 }

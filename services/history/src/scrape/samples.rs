@@ -176,13 +176,17 @@ impl<'a> Reader<'a> {
     fn sample(&mut self, mut sample: Sample<'_>, key: Option<SeriesKey>) -> Result<(), String> {
         let (Plan { job, interval, .. }, target, slot) = (self.plan, self.target, self.result.time);
         self.scraped += 1;
+        let plan = self.plan;
         let relabeled = || match labels(job, target, &sample) {
             labels if job.metric_relabel.is_empty() => Some(labels),
             labels => job.metric_relabel.labels(labels.view()),
         };
-        let Some(position) = self.position(key, relabeled) else { return Ok(()) };
+        let Some(position) = self.position(key, || Some(plan.impose_labels(relabeled()?))) else {
+            return Ok(());
+        };
         self.retained += 1;
         job.limits.check_count(self.retained)?;
+        plan.check_scope(&self.cache.series[position].labels)?;
         job.limits.enforce(&self.cache.series[position].labels, &mut sample.value)?;
         // An exporter repeats its last exemplar for days.
         if self.add(position, &sample.value, sample.time)

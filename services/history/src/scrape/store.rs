@@ -4,20 +4,21 @@
 
 use std::{mem, sync::Arc, time::Duration};
 
-use series::{Admission, frame::Part};
+use series::{Admission, Author, Batch, Scope, frame::Part};
 use tokio::{
     sync::OwnedSemaphorePermit,
     time::{Instant, sleep},
 };
 
 use super::{
+    Plan,
     cache::Cache,
     commit::{LINGER, commit},
     samples::Scraped,
 };
 use crate::{
     Shared, Unavailable, WriteError,
-    write::{RETRY_INTERVAL, not_stored},
+    write::{Delivery, RETRY_INTERVAL, not_stored},
 };
 
 /// Limits of a scrape that is cheap enough to encode on an async thread, and to hold without a permit.
@@ -46,6 +47,44 @@ impl Cache {
         (result, *self) = shared.blocking(move |shared| (work(shared, &mut cache), cache)).await?;
         Ok(result)
     }
+}
+
+/// Removes the new series that exceed a team's quota, and returns the message for that. The series of keyframes exist
+/// already.
+pub(super) async fn apply_quota(
+    shared: &Arc<Shared>,
+    scope: Scope,
+    batch: &mut Batch,
+) -> Result<Option<String>, Unavailable> {
+    if scope.is_all() || batch.is_empty() {
+        return Ok(None);
+    }
+    let mut samples = mem::take(batch);
+    let confine = move |shared: &Shared| {
+        let mut admission = Admission::default();
+        shared.confine(&Author { scope, is_rule: false }, &mut samples, &mut admission)?;
+        Ok::<_, Unavailable>((samples, admission))
+    };
+    let (samples, admission) = shared.blocking(confine).await??;
+    *batch = samples;
+    Ok(admission.rejection_message())
+}
+
+/// Writes the staleness markers of a removed target. If that fails, its series end after the five-minute lookback.
+pub(super) async fn end_series(shared: &Arc<Shared>, plan: &Plan, cache: &Cache) {
+    let mut markers = cache.stale_markers(shared.now());
+    if apply_quota(shared, plan.job.scope.clone(), &mut markers).await.is_ok() {
+        let _ = shared.write_with_retries(markers, plan.interval.as_duration()).await;
+    }
+}
+
+/// Stores a scrape without keyframes, which may be older than `history.late`.
+pub(super) async fn store_backlog(
+    shared: &Arc<Shared>,
+    Scraped { batch, .. }: Scraped,
+) -> Result<Admission, WriteError> {
+    let decode = move || Ok(batch.into());
+    shared.write_through(|shared| &shared.backlog_admission, Delivery::Queued, decode).await
 }
 
 /// Stores a scrape, retrying for half of the interval.

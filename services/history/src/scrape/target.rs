@@ -5,11 +5,14 @@ use std::{
     sync::Arc,
 };
 
-use model::Millis;
+use model::{Millis, ResourceId, agent::agent_id};
+use raft::Shards;
 use series::Labels;
 use url::form_urlencoded::Serializer;
+use xxhash_rust::xxh3::xxh3_64;
 
-use super::Job;
+use super::{Job, discovery::resources};
+use crate::AGENT_LABEL;
 
 const MIN_INTERVAL: Millis = Millis(100);
 const MAX_INTERVAL: Millis = Millis::from_secs(86_400);
@@ -23,12 +26,27 @@ pub(super) struct Target {
     pub(super) url: String,
 }
 
+/// The machine that scrapes a target.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Place {
+    /// The leader of the target's shard, or another node for it.
+    Leader,
+    /// The address is valid only on this node.
+    Node(String),
+    Agent(String),
+    /// Even its `up` would be outside the job's scope.
+    Nowhere,
+}
+
 /// The settings of a target that may change while it is scraped.
 #[derive(Debug, Clone)]
 pub(super) struct Plan {
     pub(super) job: Arc<Job>,
     pub(super) interval: Millis,
     pub(super) timeout: Millis,
+    pub(super) place: Place,
+    /// The resource from which it was discovered.
+    pub(super) resource: Option<ResourceId>,
     /// A mistake in the configuration, which each scrape reports instead of sending a request.
     pub(super) error: Option<String>,
 }
@@ -37,6 +55,8 @@ impl PartialEq for Plan {
     fn eq(&self, other: &Self) -> bool {
         (self.job.definition, self.interval, self.timeout, &self.error)
             == (other.job.definition, other.interval, other.timeout, &other.error)
+            && self.place == other.place
+            && self.resource == other.resource
     }
 }
 
@@ -48,7 +68,13 @@ pub(super) fn plan<'a>(
 ) -> (HashMap<Target, Plan>, bool) {
     let mut all = found.filter_map(|found| {
         let all = job.relabel.labels(Labels::of(job.defaults.iter().chain(found.iter())).view())?;
-        Some((Target::of(job, &all)?, Plan::of(job, &all)))
+        let mut plan = Plan::of(job, found, &all);
+        let target = Target::of(job, &plan.impose_labels(all))?;
+        if let Err(error) = plan.check_scope(&target.labels) {
+            plan.place = Place::Nowhere;
+            plan.error = Some(error);
+        }
+        Some((target, plan))
     });
     let mut wanted: HashMap<_, _> = all.by_ref().take(max).collect();
     let (count, limit) = (wanted.len(), job.limits.targets);
@@ -59,7 +85,8 @@ pub(super) fn plan<'a>(
 }
 
 impl Plan {
-    fn of(job: &Arc<Job>, labels: &Labels) -> Self {
+    /// `found` has the labels before relabeling, which cannot move a target to another machine.
+    fn of(job: &Arc<Job>, found: &Labels, labels: &Labels) -> Self {
         let mut error = labels.get(ADDRESS).contains("://").then(|| {
             "the address must be host:port; use `scheme` and `metrics_path` for the rest".to_owned()
         });
@@ -75,11 +102,69 @@ impl Plan {
         };
         let interval = duration("__scrape_interval__", MIN_INTERVAL);
         let timeout = duration("__scrape_timeout__", Millis(1)).min(interval);
-        Self { job: Arc::clone(job), interval, timeout, error }
+        let fact = |name: &str| {
+            Some(found.get(name)).filter(|value| !value.is_empty() && job.selects_resources())
+        };
+        let place = match (fact(resources::AGENT), fact(resources::NODE), job.agent.as_deref()) {
+            (Some(agent), ..) | (None, None, Some(agent)) => Place::Agent(agent.to_owned()),
+            (None, Some(node), _) => Place::Node(node.to_owned()),
+            (None, None, None) => Place::Leader,
+        };
+        let resource = fact(resources::ID).and_then(|id| id.parse().ok());
+        Self { job: Arc::clone(job), interval, timeout, place, resource, error }
+    }
+
+    pub(super) fn agent(&self) -> Option<&str> {
+        if let Place::Agent(name) = &self.place { Some(name) } else { None }
+    }
+
+    /// Keeps a team's job to the team's agents and resources. A node reports any error in place of the agent.
+    pub(super) fn authorize(&mut self, shards: &Shards) {
+        let scope = &self.job.scope;
+        let own = |id: &ResourceId| {
+            shards.local_resource(id).filter(|row| scope.selector().matches(&row.spec.labels))
+        };
+        self.resource.take_if(|id| own(id).is_none());
+        let Some(id) = self.agent().map(agent_id) else { return };
+        if !scope.is_all() && own(&id).is_none_or(|row| row.spec.check.kind() != "agent") {
+            self.error =
+                Some(format!("{id} is not an agent that matches the job's scope, {scope}"));
+        }
+        if self.error.is_some() {
+            self.place = Place::Leader;
+        }
+    }
+
+    /// Sets the labels of the team and the agent, which neither a page nor relabeling may change.
+    pub(super) fn impose_labels(&self, labels: Labels) -> Labels {
+        let agent = self.agent().map(|name| (AGENT_LABEL, name));
+        self.job.scope.fixed_labels().chain(agent).fold(labels, |labels, (name, value)| {
+            if labels.get(name) == value { labels } else { labels.with(name, value) }
+        })
+    }
+
+    /// Fails for a series that the job's team may not write. Keyframes bypass the same check of the quota.
+    pub(super) fn check_scope(&self, labels: &Labels) -> Result<(), String> {
+        let scope = &self.job.scope;
+        if scope.is_all() {
+            return Ok(());
+        }
+        let name = labels.name();
+        if name.starts_with("bellwether_") || name.starts_with("ALERTS") {
+            return Err(format!(
+                "a job with a `scope` cannot write {name:.80}; drop it by relabeling"
+            ));
+        }
+        scope.confine(labels).map(drop)
     }
 }
 
 impl Target {
+    /// Identifies the target to agents and other nodes. Spools store it, so it must not change between versions.
+    pub(super) fn id(&self, job: &str) -> u64 {
+        xxh3_64(format!("{job} {} {}", self.labels, self.url).as_bytes())
+    }
+
     /// Returns `None` if the labels have no address.
     fn of(job: &Job, all: &Labels) -> Option<Self> {
         let address = Some(all.get(ADDRESS)).filter(|address| !address.is_empty())?;

@@ -1,6 +1,5 @@
 mod deltas;
 
-use reqwest::header::{ACCEPT, CONTENT_TYPE, HeaderMap, HeaderValue};
 use serde_json::{Value, json};
 use series::{Datum, is_stale};
 use wire::exposition::Format;
@@ -45,9 +44,7 @@ fn a_job_with_too_many_targets_says_so() {
 
 #[test]
 fn protocols_decide_the_accept_header_and_the_fallback() {
-    let accept = |keys: Value| {
-        protocols::request_headers(&planned(keys, &[]).1)[ACCEPT].to_str().unwrap().to_owned()
-    };
+    let accept = |keys: Value| planned(keys, &[]).1.job.protocols.accept.clone();
     assert!(
         accept(json!({}))
             .starts_with("application/openmetrics-text;version=1.0.0;escaping=allow-utf-8;")
@@ -60,11 +57,7 @@ fn protocols_decide_the_accept_header_and_the_fallback() {
     assert_eq!(old, "text/plain;version=0.0.4;q=0.6,*/*;q=0.5");
     let job = job(json!({"fallback_scrape_protocol": "OpenMetricsText1.0.0"}));
     for (kind, format) in [("text/html", Format::OpenMetrics), ("Text/Plain; a=b", Format::Text)] {
-        let headers = HeaderMap::from_iter([(CONTENT_TYPE, HeaderValue::from_static(kind))]);
-        assert_eq!(
-            job.protocols.format(super::protocols::content_type(&headers).as_deref()),
-            format
-        );
+        assert_eq!(job.protocols.format(Some(kind)), format);
     }
 }
 
@@ -116,4 +109,33 @@ fn the_definition_changes_only_with_the_entry() {
     let definition = |token: &str| job(json!({"bearer_token": token})).definition;
     assert_eq!(definition("a"), definition("a"));
     assert_ne!(definition("a"), definition("b"));
+}
+
+fn read(target: &Target, plan: &Plan, page: &str) -> Scraped {
+    let body = Ok((page.as_bytes(), Format::Text));
+    Scraped::read((target, plan), body, (5, 0.0), &mut Cache::default())
+}
+
+#[test]
+fn neither_a_page_nor_relabeling_changes_the_team_or_the_agent() {
+    let keys = json!({"scope": "team=shop", "probe_agent": "web1", "honor_labels": true,
+        "relabel_configs": [{"action": "labeldrop", "regex": "team|agent"}]});
+    let (target, plan) = planned(keys, &[("__meta_resource_agent", "other")]);
+    let scraped = read(&target, &plan, "a{team=\"bank\",agent=\"other\"} 1\n");
+    assert_eq!(scraped.failure, None);
+    for entry in scraped.batch.entries() {
+        assert_eq!([entry.labels.get("team"), entry.labels.get("agent")], ["shop", "web1"]);
+    }
+}
+
+#[test]
+fn a_job_writes_nothing_outside_its_scope() {
+    let keys = json!({"scope": "team in (a,b)", "honor_labels": true});
+    assert_eq!(planned(keys.clone(), &[("team", "c")]).1.place, Place::Nowhere);
+    let (target, plan) = planned(keys, &[("team", "a")]);
+    for (page, is_allowed) in
+        [("x{team=\"b\"} 1", true), ("x{team=\"c\"} 1", false), ("ALERTS 1", false)]
+    {
+        assert_eq!(read(&target, &plan, page).failure.is_none(), is_allowed, "{page}");
+    }
 }

@@ -5,13 +5,16 @@ mod kubernetes;
 use std::time::Duration;
 
 use model::{
-    Millis,
+    Millis, ResourceType,
+    decode::word,
     kind::{Key, SCALAR, SCALARS, Table, ValueType},
+    selector::MAX_SELECTOR,
 };
 use serde_json::{Value, json};
+use series::Scope;
 
 use super::{DAY, LABELS, MAX_ENTRIES, SettingsContext, access, labels};
-use crate::scrape::discovery::{Cloud, Discovery, MAX_PAUSE};
+use crate::scrape::discovery::{Cloud, Discovery, MAX_PAUSE, resources::Resources};
 
 /// Declares a section that has targets. The keys that [`discoveries`] reads take the place of the semicolon, and the
 /// HTTP keys come last.
@@ -61,6 +64,23 @@ pub(super) const EC2_SD_CONFIGS: Key = Key::new(
     ValueType::List(MAX_ENTRIES, &ValueType::Object(EC2)),
     "Targets discovered from EC2 instances. Needs a build with the feature `aws`.",
 );
+pub(super) const RESOURCE_SD_CONFIGS: Key = Key::new(
+    "resource_sd_configs",
+    ValueType::List(MAX_SELECTORS, &ValueType::Object(RESOURCES)),
+    "Targets from the monitored hosts, containers, pods and cloud instances.",
+);
+
+/// Each one may read all resources at every refresh.
+const MAX_SELECTORS: usize = 10;
+const RESOURCES: &[Key] = &[
+    Key::new(
+        "selector",
+        ValueType::Text(MAX_SELECTOR),
+        "Label selector. Defaults to all resources.",
+    ),
+    Key::new("type", ValueType::Text(100), "Type of the resources, such as HOST. Defaults to any."),
+    Key::new("port", ValueType::Integer(1, 65_535), "Port of the exporters.").required(),
+];
 
 const INTERVAL: ValueType = ValueType::Duration(Millis(1), DAY.times(366));
 const REFRESH_INTERVAL: Key =
@@ -137,6 +157,17 @@ pub(super) fn discoveries(table: &Table<'_>, context: &SettingsContext<'_>) -> V
     let clusters = table.each("kubernetes_sd_configs", |one| kubernetes::decode(one, context));
     let instances = table.each("ec2_sd_configs", |one| ec2(one, context));
     [listed, clusters, servers, instances].into_iter().chain(files).chain(names).flatten().collect()
+}
+
+pub(super) fn resources(table: &Table<'_>, scope: &Scope) -> Option<Discovery> {
+    let resource_type =
+        |value: &Value| word(value)?.parse::<ResourceType>().map_err(|error| error.to_string());
+    Some(Discovery::Resources(Resources {
+        selector: table.parse("selector", Scope::of_value).unwrap_or_default().selector().clone(),
+        resource_type: table.parse("type", resource_type),
+        port: table.get("port")?,
+        scope: scope.clone(),
+    }))
 }
 
 /// Applies `refresh_interval`, up to `max`.

@@ -3,7 +3,8 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use client::Client;
-use model::origins::AllowedOrigin;
+use model::{decode::word, origins::AllowedOrigin};
+use serde_json::Value;
 use xxhash_rust::xxh3::xxh3_128;
 
 use super::Settings;
@@ -16,6 +17,23 @@ impl Settings {
         job.access.restrict(client);
         job.discoveries.iter_mut().for_each(|discovery| restrict(discovery, client));
         redefine(&mut job.definition, "restricted");
+    }
+
+    /// Applies the client's address policy to the jobs that select resources, whose addresses others choose.
+    pub fn restrict_selected_targets(&mut self, client: &Arc<Client>) {
+        for job in self.scrape_configs.iter_mut().filter(|job| job.selects_resources()) {
+            job.access.restrict(client);
+        }
+    }
+
+    /// Takes the keys for agents from `scrape_configs` as they are written, with the names of their secrets.
+    pub fn retain_written_access(&mut self, jobs: &Value) {
+        for written in jobs.as_array().into_iter().flatten() {
+            let name = word(&written["job_name"]).unwrap_or_default();
+            let Some(job) = self.job(&name) else { continue };
+            job.written_access = super::scrape::written_access(|key| written.get(key));
+            redefine(&mut job.definition, &job.written_access.to_string());
+        }
     }
 
     /// Applies the client's address policy to the first entries of `remote_write`.
@@ -33,6 +51,13 @@ impl Settings {
         if let Some(target) = &mut external.write {
             target.endpoint.access.restrict(client);
             redefine(&mut target.definition, "restricted");
+        }
+    }
+
+    /// Applies the client's address policy to the log stores.
+    pub fn restrict_log_stores(&mut self, client: &Arc<Client>) {
+        for store in &mut self.log_stores {
+            Arc::make_mut(store).endpoint.access.restrict(client);
         }
     }
 
@@ -61,6 +86,7 @@ fn restrict(discovery: &mut Discovery, client: &Arc<Client>) {
         | Discovery::Files(..)
         | Discovery::Services(_)
         | Discovery::Addresses(..)
+        | Discovery::Resources(_)
         | Discovery::Cloud(_) => {}
     }
 }

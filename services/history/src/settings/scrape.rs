@@ -2,13 +2,15 @@
 
 use std::collections::BTreeMap;
 
+use endpoint::HttpAccess;
 use model::{
     Millis,
+    agent::{MAX_AGENT_NAME, validate_name},
     decode::word,
     kind::{CustomType, Key, SCALAR, SCALARS, Table, ValueType},
 };
 use serde_json::{Value, json};
-use series::Labels;
+use series::{Labels, Scope};
 use wire::exposition::Histograms;
 
 use super::{DAY, MAX_COUNT, MAX_ENTRIES, SettingsContext, access, discovery};
@@ -30,6 +32,17 @@ pub(super) const JOB: &[Key] = discovery::with_target_keys![
         "Name of the job, and the value of the `job` label.",
     )
     .required(),
+    Scope::KEY,
+    Key::new(
+        "probe_agent",
+        ValueType::Text(MAX_AGENT_NAME),
+        "The agent that scrapes the targets, with its own files and secrets.",
+    ),
+    Key::new(
+        "profile",
+        ValueType::Text(40),
+        "The service profile that makes resources from the series, or `auto` for all that recognize a target.",
+    ),
     Key::new("scrape_interval", ValueType::Duration(Millis(100), DAY), "Time between scrapes.")
         .defaults_to("1m"),
     Key::new(
@@ -128,6 +141,7 @@ pub(super) const JOB: &[Key] = discovery::with_target_keys![
         ValueType::Number(0.0, 1e9),
         "A native histogram whose buckets grow by less than this factor loses resolution.",
     );
+    discovery::RESOURCE_SD_CONFIGS,
     Key::new("relabel_configs", RELABEL, "Relabeling steps that change or drop targets."),
     Key::new(
         "metric_relabel_configs",
@@ -188,6 +202,18 @@ pub(super) fn job(table: &Table<'_>, context: &SettingsContext<'_>) -> Option<Jo
         ("__scheme__", &scheme),
         ("__metrics_path__", &path),
     ];
+    let scope = Scope::decode(table);
+    let agent = table.parse("probe_agent", |value| {
+        word(value).and_then(|name| validate_name(&name).map(|()| name))
+    });
+    let access = if agent.is_some() {
+        access::validate_for_agent(table);
+        HttpAccess::default()
+    } else {
+        access::access(table, context)
+    };
+    let mut discoveries = discovery::discoveries(table, context);
+    discoveries.extend(table.each("resource_sd_configs", |one| discovery::resources(one, &scope)));
     let job = Job {
         defaults: Labels::of(firsts.iter().map(|(name, value)| (&**name, &***value)).chain(own)),
         name: name.clone().unwrap_or_default(),
@@ -200,12 +226,24 @@ pub(super) fn job(table: &Table<'_>, context: &SettingsContext<'_>) -> Option<Jo
         extra_metrics: table.value("extra_scrape_metrics"),
         protocols: protocols(table),
         limits: limits(table),
-        access: access::access(table, context),
-        discoveries: discovery::discoveries(table, context),
+        access,
+        // Elsewhere, the values of secrets have already replaced their names; see `Settings::retain_written_access`.
+        written_access: written_access(|key| table.raw(key).filter(|_| context.is_prometheus_file)),
+        agent,
+        scope,
+        profile: table.get("profile"),
+        discoveries,
         relabel: relabel(table, "relabel_configs"),
         metric_relabel: relabel(table, "metric_relabel_configs"),
     };
+    if job.selects_resources() && job.access.has_proxy() {
+        table.reject("a job that selects resources cannot use a proxy, which would bypass the address policy");
+    }
     name.map(|_| job)
+}
+
+pub(super) fn written_access<'a>(get: impl Fn(&str) -> Option<&'a Value>) -> Value {
+    endpoint::keys::ALL.iter().filter_map(|key| Some((key.name, get(key.name)?.clone()))).collect()
 }
 
 fn has_legacy_names(table: &Table<'_>) -> bool {

@@ -38,7 +38,7 @@ export function ObjectForm({ kind, object, close, settings, isComplete, nameHint
       <Form action="Save" submit={submit}>
         {!object && <TextField label="Name" name="name" hint={nameHint} required pattern=".*\S.*" maxLength={200} />}
         {children}
-        {!kind.isClusterWide && <ScopeField scope={object?.scope} />}
+        <ScopeField scope={object?.scope} />
       </Form>
     </Dialog>
   );

@@ -26,7 +26,7 @@ export function useObjectActions<T extends ConfigObject>(
   Editor?: ComponentType<EditorProps<T>>,
 ): ObjectActions {
   const [dialog, setDialog] = useState<ReactNode>();
-  const { canEdit, canWrite, canConfigure } = usePermissions();
+  const { canEdit, canWrite } = usePermissions();
   const close = () => setDialog(undefined);
   const isEditable = (object: ConfigObject) => object.managed_by === "api" && canEdit(object);
   const yaml = (object?: T) => <YamlEditor {...{ kind, object, close }} isReadOnly={object && !isEditable(object)} />;
@@ -64,14 +64,13 @@ export function useObjectActions<T extends ConfigObject>(
     );
   };
 
-  const canAdd = kind.isClusterWide ? canConfigure : canWrite;
   const addButton = (
     <button type="button" className="primary" onClick={() => setDialog(form())}>
       <Plus /> Add {kind.noun}
     </button>
   );
   return {
-    addButton: canAdd ? addButton : null,
+    addButton: canWrite ? addButton : null,
     addAsYaml: () => setDialog(yaml()),
     actions,
     dialog: <Suspense>{dialog}</Suspense>,

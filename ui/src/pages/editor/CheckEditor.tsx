@@ -1,11 +1,12 @@
 import { useState } from "react";
 import { Link, useLocation } from "wouter";
-import { resourcePath, type SavedDeclaration, testCheck, validateCheck } from "../../api/checks";
+import { recognizeExporter, resourcePath, type SavedDeclaration, testCheck, validateCheck } from "../../api/checks";
 import { ApiError, errorMessage, write } from "../../api/client";
 import { useObjects } from "../../api/objects";
-import type { CheckForms, CheckTest } from "../../api/schemas";
+import type { CheckForms, CheckTest, RecognizedExporter } from "../../api/schemas";
 import { usePermissions } from "../../api/session";
 import { resourcePage } from "../../base/url";
+import { CheckboxField } from "../../components/fields";
 import { Warning } from "../../components/layout";
 import { SelectorField } from "../../components/SelectorField";
 import { showToast } from "../../components/toasts";
@@ -14,6 +15,7 @@ import { YamlDialog } from "../../components/YamlDialog";
 import { cacheName } from "../../live/names";
 import { FormContext } from "./context";
 import { type Draft, type Keys, toBody } from "./draft";
+import { addExporter, describeExporter } from "./exporter";
 import { Alerting, ExpectedResult, OtherSettings, Request } from "./Steps";
 import { findTypedSecret, originsOf, SECRETS, withStoredSecret } from "./secrets";
 import { TestResult } from "./TestResult";
@@ -33,6 +35,7 @@ interface Outcome {
   busy?: string;
   error?: unknown;
   result?: CheckTest;
+  exporter?: RecognizedExporter;
   yaml?: string;
   /** The draft that the error or result is about. */
   draft?: Draft;
@@ -84,6 +87,10 @@ export function CheckEditor({ forms, initial, saved, isNew = false }: Props) {
   const [, navigate] = useLocation();
   const secrets = useObjects(SECRETS).data?.map(({ name }) => name) ?? [];
   const { draft } = editor;
+  const [wantsScrapes, setWantsScrapes] = useState(true);
+  const canAddJob = usePermissions().canEdit({});
+  const offersScrapes = () => canAddJob && editor.hasExporterUrl();
+  const isExporter = () => wantsScrapes && offersScrapes();
   const run = async (busy: string, action: (sent: Draft) => Promise<Outcome>) => {
     if (last.busy) return;
     setLast({ busy });
@@ -97,25 +104,32 @@ export function CheckEditor({ forms, initial, saved, isNew = false }: Props) {
   };
   const bodyOf = (sent: Draft) => toBody(sent, saved?.id);
   const submit = async (sent: Draft) => {
+    if (isExporter()) {
+      showToast(await withStoredSecret(sent, { scope, isSaving: true }, (ready) => addExporter(bodyOf(ready))));
+      navigate("/scrape-jobs");
+      return {};
+    }
     const id = await withStoredSecret(sent, { scope, isSaving: true }, (ready) => save(bodyOf(ready), saved));
     cacheName(id, String(sent.resource.name));
     showToast({ text: `${saved ? "Saved" : "Added"} ${sent.resource.name}.` });
     navigate(resourcePage(id));
     return {};
   };
-  const test = async (sent: Draft) => ({
-    result: await withStoredSecret(sent, { scope, isSaving: false }, (ready) => testCheck(bodyOf(ready))),
-  });
+  const test = (sent: Draft) =>
+    withStoredSecret<Outcome>(sent, { scope, isSaving: false }, async (ready) =>
+      isExporter() ? { exporter: await recognizeExporter(bodyOf(ready)) } : { result: await testCheck(bodyOf(ready)) },
+    );
   const copy = async (sent: Draft) => {
     if (findTypedSecret(sent.check)) throw new Error("YAML names a secret. Save first, or use a stored secret.");
-    return validateCheck(bodyOf(sent));
+    const { yaml } = await (isExporter() ? recognizeExporter : validateCheck)(bodyOf(sent));
+    return { yaml };
   };
-  const { error, result } = last.draft === draft ? last : ({} as Outcome);
+  const { error, result, exporter } = last.draft === draft ? last : ({} as Outcome);
   const errors = error instanceof ApiError ? error.fields : {};
   const hasAgent = "probe_agent" in draft.resource;
   const hasTypedSecret = findTypedSecret(draft.check) !== undefined;
   const canTest = draft.kind !== "push" && !forms.kinds.find(({ name }) => name === draft.kind)?.is_source;
-  const step = { forms, editor, id: saved?.id };
+  const step = { forms, editor, id: saved?.id, isExporter: isExporter() };
   return (
     <form
       className="stack"
@@ -131,23 +145,35 @@ export function CheckEditor({ forms, initial, saved, isNew = false }: Props) {
               <Warning>The password in this address is not used. Enter it under Password.</Warning>
             )}
             {hasTypedSecret && <SecretScope value={scope} onChange={setScope} />}
+            {offersScrapes() && (
+              <CheckboxField
+                label="Scrape this exporter, and apply its product's health rules"
+                checked={wantsScrapes}
+                onChange={({ target }) => setWantsScrapes(target.checked)}
+              />
+            )}
           </Request>
         </div>
-        <div className="card">
-          <ExpectedResult {...step} initial={initial} />
-        </div>
+        {!step.isExporter && (
+          <div className="card">
+            <ExpectedResult {...step} initial={initial} />
+          </div>
+        )}
         <div className="card">
           <Alerting {...step} />
         </div>
-        <div className="card">
-          <OtherSettings {...step} />
-        </div>
+        {!step.isExporter && (
+          <div className="card">
+            <OtherSettings {...step} />
+          </div>
+        )}
       </FormContext>
       <div className="editor-actions">
         <div aria-live="polite">
           {last.busy && <p className="muted">{last.busy}</p>}
           {error !== undefined && <Failure error={error} />}
           {result && <TestResult result={result} />}
+          {exporter && <p>{withCode(describeExporter(exporter))}</p>}
         </div>
         <div className="form-buttons">
           <button type="submit" className="primary" aria-disabled={!!last.busy}>

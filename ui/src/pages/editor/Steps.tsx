@@ -24,6 +24,8 @@ export interface StepProps {
   editor: DraftEditor;
   /** The id of the resource that is being edited. */
   id?: string;
+  /** True if the form saves a scrape job, whose profile decides on health and dependencies. */
+  isExporter?: boolean;
 }
 
 function checkFields({ forms, editor: { draft, change } }: StepProps, part: CheckPart): FieldsProps {
@@ -176,21 +178,28 @@ export function Alerting(props: StepProps) {
           // Invalid text stays in the draft, so that saving fails instead of ignoring it.
           onChange={(text) => setter(editor, "labels")(parseLabels(text) ?? text)}
         />
-        <Fields {...resourceFields(props, "alerting")} />
-        <ResourcePicker
-          label="Depends on"
-          hint="While one of them is down, this check notifies no one."
-          {...dependencies("depends_on")}
-        />
+        {!props.isExporter && (
+          <>
+            {" "}
+            <Fields {...resourceFields(props, "alerting")} />
+            <ResourcePicker
+              label="Depends on"
+              hint="While one of them is down, this check notifies no one."
+              {...dependencies("depends_on")}
+            />
+          </>
+        )}
       </div>
       {hasValidLabels && <WhoIsNotified resource={routed} />}
-      <Folded title="More alerting options" groups={[resourceFields(props, "moreAlerting")]}>
-        <ResourcePicker
-          label="Depends on any of"
-          hint="Redundant dependencies, such as two uplinks."
-          {...dependencies("depends_on_any")}
-        />
-      </Folded>
+      {!props.isExporter && (
+        <Folded title="More alerting options" groups={[resourceFields(props, "moreAlerting")]}>
+          <ResourcePicker
+            label="Depends on any of"
+            hint="Redundant dependencies, such as two uplinks."
+            {...dependencies("depends_on_any")}
+          />
+        </Folded>
+      )}
     </FieldGroup>
   );
 }

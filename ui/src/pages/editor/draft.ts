@@ -38,7 +38,8 @@ export function targetOf(draft: Draft): CheckGuess | undefined {
   const text = String(url ?? (server ? `tcp://${server}` : ""));
   if (!URL.canParse(text)) return undefined;
   const { hostname, port } = new URL(text);
-  return { declaration: toBody(draft), host: hostname, port: Number(port) || null, password_removed: false };
+  const declaration = toBody(draft);
+  return { declaration, host: hostname, port: Number(port) || null, password_removed: false, is_exporter: false };
 }
 
 /** Returns the keys that a new check starts with, including the pasted target in the form that its kind needs. */

@@ -56,6 +56,8 @@ export function useDraft(initial: Draft, isNew: boolean) {
   };
   return {
     ...useStore(store),
+    /** Reads the latest guess, which may have arrived after the last render. */
+    hasExporterUrl: () => store.get().isGuessing && store.get().guess?.is_exporter === true,
     change: (changes: Partial<Draft>) => update({ draft: { ...store.get().draft, ...changes } }),
     setTarget(target: string, isPasted: boolean) {
       const request = target.trim() ? { target } : undefined;

@@ -1,4 +1,5 @@
-import type { ConfigObject, Kind } from "../../api/objects";
+import { useState } from "react";
+import { type ConfigObject, SCRAPE_JOBS } from "../../api/objects";
 import { usePermissions } from "../../api/session";
 import { useQuery } from "../../api/useQuery";
 import { number } from "../../base/format";
@@ -7,12 +8,18 @@ import { HealthIcon } from "../../components/health";
 import { Card, Empty, Heading, Hint, QueryView, Table } from "../../components/layout";
 import { type EditorProps, ObjectForm } from "../../components/objects/ObjectForm";
 import { ObjectList } from "../../components/objects/ObjectList";
+import { SelectorField } from "../../components/SelectorField";
 import type { ReadField } from "../../components/toasts";
+import { withCode } from "../../components/withCode";
+import { AgentPicker } from "../editor/controls";
 
 interface Job extends ConfigObject {
   scheme?: string;
   metrics_path?: string;
   scrape_interval?: string;
+  profile?: string;
+  probe_agent?: string;
+  resource_sd_configs?: { selector?: string; port: number }[];
   static_configs?: { targets?: string[] }[];
 }
 
@@ -26,27 +33,59 @@ interface Target {
   scrapeInterval: string;
 }
 
-const JOBS: Kind = { plural: "scrape-jobs", noun: "scrape job", isClusterWide: true, isSensitive: true };
 const INTERVALS = { "": "Default", "15s": "15 seconds", "30s": "30 seconds", "1m": "1 minute", "5m": "5 minutes" };
 const HEALTH = { up: "HEALTHY", down: "CRITICAL", unknown: "UNKNOWN" } as const;
-/** Only the node that scrapes a target knows its error. */
 const STATES = { up: "Up", down: "Down", unknown: "Not scraped yet" };
 const HELP = "A scrape job collects metrics from Prometheus exporters, for charts and rules.";
 const MAX_TARGETS = 500;
 
+function ProfileField({ initial }: { initial: string }) {
+  type Profiles = { items: { name: string; title?: string }[] };
+  const [value, setValue] = useState(initial);
+  const own = useQuery<Profiles>("/api/v1/profiles", 60).data?.items ?? [];
+  const shipped = useQuery<Profiles>("/api/v1/shipped-profiles", Infinity).data?.items ?? [];
+  const titles = Object.fromEntries([...own, ...shipped].map(({ name, title }) => [name, title ?? name]));
+  return (
+    <SelectField
+      label="Profile"
+      name="profile"
+      hint="Adds resources, health rules and a dashboard."
+      options={{ "": "None", auto: "Recognize the product", ...titles }}
+      value={value}
+      onChange={({ target }) => setValue(target.value)}
+    />
+  );
+}
+
 function JobForm({ object, close }: EditorProps<Job>) {
   const [firstGroup, ...otherGroups] = object?.static_configs ?? [];
+  const [selection, ...otherSelections] = object?.resource_sd_configs ?? [];
+  const [agent, setAgent] = useState<unknown>(object?.probe_agent);
   const settings = (field: ReadField) => {
     const targets = field("targets").match(/[^\s,]+/g);
+    const selector = field("selector") || undefined;
+    const port = Number(field("port"));
+    if (selector && !port) throw new Error("Enter the port of the resources' exporters.");
+    if (!object && !targets && !port) throw new Error("Enter targets, or select resources and a port.");
+    const selections = port ? [{ ...selection, selector, port }, ...otherSelections] : otherSelections;
     return {
       static_configs: targets ? [{ ...firstGroup, targets }, ...otherGroups] : otherGroups,
+      resource_sd_configs: selections.length > 0 ? selections : undefined,
+      probe_agent: agent,
+      profile: field("profile") || undefined,
       scheme: field("scheme"),
       metrics_path: field("path") || undefined,
       scrape_interval: field("interval") || undefined,
     };
   };
   return (
-    <ObjectForm kind={JOBS} object={object} close={close} settings={settings} nameHint="The label job of its series.">
+    <ObjectForm
+      kind={SCRAPE_JOBS}
+      object={object}
+      close={close}
+      settings={settings}
+      nameHint="The label job of its series."
+    >
       <TextAreaField
         label="Targets"
         name="targets"
@@ -54,8 +93,20 @@ function JobForm({ object, close }: EditorProps<Job>) {
         placeholder="web1.example:9100"
         rows={4}
         defaultValue={firstGroup?.targets?.join("\n")}
-        required={!object}
       />
+      <FieldRow>
+        <SelectorField
+          label="Or these resources"
+          name="selector"
+          hint="Hosts, containers, pods and cloud instances."
+          defaultValue={selection?.selector}
+        />
+        <TextField label="Their port" name="port" type="number" min={1} max={65535} defaultValue={selection?.port} />
+      </FieldRow>
+      <FieldRow>
+        <ProfileField initial={object ? (object.profile ?? "") : "auto"} />
+        <AgentPicker value={agent} onChange={setAgent} />
+      </FieldRow>
       <FieldRow>
         <SelectField
           label="Scheme"
@@ -72,26 +123,29 @@ function JobForm({ object, close }: EditorProps<Job>) {
 
 function describeTargets(job: Job): string {
   const fixed = job.static_configs?.flatMap(({ targets = [] }) => targets) ?? [];
-  const discovery = Object.keys(job).filter((key) => key.endsWith("_sd_configs"));
-  return [...(fixed.length > 5 ? [`${number(fixed.length)} targets`] : fixed), ...discovery].join(", ");
+  const discovery = Object.keys(job).filter((key) => key.endsWith("_sd_configs") && key !== "resource_sd_configs");
+  const selected =
+    job.resource_sd_configs?.map(({ selector, port }) => `${selector ?? "resources"} on port ${port}`) ?? [];
+  return [...(fixed.length > 5 ? [`${number(fixed.length)} targets`] : fixed), ...selected, ...discovery].join(", ");
 }
 
 function Targets({ targets }: { targets: Target[] }) {
   // In alphabetical order, "down" precedes "unknown" and "up".
   const failingFirst = targets.toSorted((a, b) => a.health.localeCompare(b.health));
-  const address = ({ health, scrapeUrl }: Target) => (
+  const address = ({ health, scrapeUrl, labels }: Target) => (
     <span className="with-icon">
       <HealthIcon health={HEALTH[health]} />
       {scrapeUrl}
+      {labels.agent && ` on ${labels.agent}`}
     </span>
   );
-  const state = ({ health, lastError }: Target) => lastError || STATES[health];
+  const state = ({ health, lastError }: Target) => withCode(lastError || STATES[health]);
   return (
     <Card title="Targets">
       <Table
         rows={failingFirst.slice(0, MAX_TARGETS)}
         id={({ scrapePool, scrapeUrl, labels }) => JSON.stringify([scrapePool, scrapeUrl, labels])}
-        empty={<Empty title="No targets yet">{HELP} An admin can add one.</Empty>}
+        empty={<Empty title="No targets yet">{HELP} An operator can add one.</Empty>}
         columns={[
           { name: "Target", cell: address },
           { name: "Job", cell: ({ scrapePool }) => scrapePool },
@@ -109,17 +163,18 @@ function Targets({ targets }: { targets: Target[] }) {
 }
 
 export default function ScrapeJobs() {
-  const { canConfigure } = usePermissions();
+  const { canWrite } = usePermissions();
   const query = useQuery<{ data: { activeTargets: Target[] } }>("/api/v1/targets?state=active", 5);
   return (
     <>
-      {canConfigure ? (
+      {canWrite ? (
         <ObjectList<Job>
           isPage
-          kind={JOBS}
+          kind={SCRAPE_JOBS}
           help={HELP}
           columns={[
             { name: "Targets", kind: "wide", cell: describeTargets },
+            { name: "Profile", cell: ({ profile }) => profile ?? "None" },
             { name: "Interval", cell: ({ scrape_interval }) => scrape_interval ?? "Default" },
           ]}
           Editor={JobForm}
@@ -129,7 +184,7 @@ export default function ScrapeJobs() {
       )}
       <QueryView query={query}>
         {({ data: { activeTargets } }) =>
-          (activeTargets.length > 0 || !canConfigure) && <Targets targets={activeTargets} />
+          (activeTargets.length > 0 || !canWrite) && <Targets targets={activeTargets} />
         }
       </QueryView>
     </>

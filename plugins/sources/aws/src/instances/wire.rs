@@ -17,6 +17,7 @@ pub(super) struct Instance {
     pub(super) reason_message: Option<String>,
     pub(super) zone: String,
     pub(super) size: String,
+    pub(super) private_ip: String,
     pub(super) is_windows: bool,
     pub(super) spot_request: Option<String>,
     pub(super) volumes: Vec<String>,
@@ -60,6 +61,7 @@ impl Item for Instance {
             b"/stateReason/code" => self.reason_code = content.text()?,
             b"/stateReason/message" => self.reason_message = Some(content.text()?),
             b"/placement/availabilityZone" => self.zone = content.text()?,
+            b"/privateIpAddress" => self.private_ip = content.text()?,
             b"/instanceType" => self.size = content.text()?,
             // The only platform that EC2 names is Windows.
             b"/platform" => self.is_windows = true,

@@ -185,6 +185,8 @@ fn to_resource(
     );
     resource.add_attribute("size", text(&properties["hardwareProfile"]["vmSize"]));
     resource.set_provider_id(&format!("azure://{}", text(&machine["id"])));
+    // The IP address would need a permission for network interfaces. Azure's DNS resolves this name in the network.
+    resource.address = text(&properties["osProfile"]["computerName"]).to_owned();
     let storage = &properties["storageProfile"];
     let disks = std::iter::once(&storage["osDisk"]).chain(items(&storage["dataDisks"]));
     resource.depends_on = disks

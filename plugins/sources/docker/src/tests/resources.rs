@@ -78,6 +78,8 @@ fn a_label_checks_the_containers_own_address_and_an_invalid_one_is_a_warning() {
     let ResourceLookup::Checked(spec) = &scene.inventory.resources[&id] else { panic!("no check") };
     assert_eq!(spec.check.to_json()["http"]["url"], "http://192.0.2.7:8080/healthz");
     assert_eq!(spec.depends_on, [scene.resource("web").spec.id.clone()]);
+    let runtime = scene.resource("web").spec.runtime.clone().unwrap();
+    assert_eq!(runtime.address.as_deref(), Some("192.0.2.7"));
 
     web["Labels"] = json!({"bellwether.dev/check": "http://elsewhere.example/"});
     scene.list(&[&web]);

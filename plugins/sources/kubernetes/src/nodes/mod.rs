@@ -6,7 +6,10 @@ mod problems;
 mod rules;
 mod stats;
 
-use model::{ResourceType, WallTime, observation::SourceObservation, selector::is_label_value};
+use model::{
+    ResourceType, WallTime, change::Runtime, observation::SourceObservation,
+    selector::is_label_value,
+};
 use serde::Deserialize;
 
 use self::kubelet::{Daemons, InternalIp};
@@ -84,6 +87,10 @@ impl Kind for Node {
     fn provider_id(node: &Object<Self>) -> Option<String> {
         let id = &node.spec.provider_id;
         (!id.is_empty() && is_label_value(id)).then(|| id.to_lowercase())
+    }
+
+    fn runtime(&self) -> Option<Box<Runtime>> {
+        self.status.kubelet().map(|kubelet| Runtime::at(kubelet.ip()))
     }
 
     fn capacity(node: &Object<Self>) -> Amount {

@@ -9,10 +9,11 @@ mod rules;
 mod tests;
 mod wire;
 
-use std::time::Duration;
+use std::{net::IpAddr, time::Duration};
 
 use model::{
     Millis, ResourceType, Revision, WallTime,
+    change::Runtime,
     observation::{Cause, Fault, SourceObservation},
     spec::MAX_PARENTS,
 };
@@ -45,6 +46,7 @@ pub(crate) struct Pod {
     /// The node that a DaemonSet pod is intended for.
     pub(crate) target: Option<Box<str>>,
     pub(crate) phase: Phase,
+    ip: Option<IpAddr>,
     /// True unless `restartPolicy` is `Always`.
     pub(crate) runs_to_completion: bool,
     claims: Box<[Claim]>,
@@ -97,6 +99,11 @@ impl Kind for Pod {
     const TYPE: Option<ResourceType> = Some(ResourceType::KubernetesPod);
 
     const HAS_USAGE_METRICS: bool = true;
+
+    /// A pod that has ended still shows its address, which another may have now.
+    fn runtime(&self) -> Option<Box<Runtime>> {
+        self.ip.filter(|_| self.phase == Phase::Running).map(Runtime::at)
+    }
 
     fn capacity(pod: &Object<Self>) -> Amount {
         let long_running = pod.containers.iter().filter(|one| one.role != Role::Init);

@@ -84,6 +84,8 @@ struct ReadinessGate {
 #[serde(default, rename_all = "camelCase")]
 struct Status {
     phase: Phase,
+    #[serde(rename = "podIP", deserialize_with = "nullable")]
+    pod_ip: Box<str>,
     reason: Box<str>,
     message: Box<str>,
     conditions: Conditions,
@@ -162,6 +164,7 @@ impl From<WirePod> for Pod {
             gate: readiness_gate,
             was_gated: false,
             phase: status.phase,
+            ip: status.pod_ip.parse().ok(),
             end: failure_reason(&status),
             conditions: status.conditions.only(is_relevant),
         }

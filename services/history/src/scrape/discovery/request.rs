@@ -89,7 +89,10 @@ impl Outbound for DiscoveryRequest {
     fn server(&self) -> Option<String> {
         let (_, discovery) = self.discovery.split_interval();
         match discovery {
-            Discovery::Static(_) | Discovery::Files(..) | Discovery::Every(..) => None,
+            Discovery::Static(_)
+            | Discovery::Files(..)
+            | Discovery::Resources(_)
+            | Discovery::Every(..) => None,
             Discovery::Services(name) | Discovery::Addresses(name, ..) => Some(name.clone()),
             Discovery::Http(server) => shared_address(&server.url),
             Discovery::Kubernetes(cluster) if cluster.api.is_none() => {

@@ -11,7 +11,7 @@ use url::{
     form_urlencoded::{Serializer, byte_serialize},
 };
 
-use super::{HttpAccess, Secret};
+use crate::{HttpAccess, Secret};
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 const MAX_RESPONSE_BYTES: usize = 1 << 20;
@@ -38,7 +38,7 @@ impl fmt::Debug for OAuth2 {
 }
 
 impl OAuth2 {
-    pub(super) async fn token(&self) -> Result<String, String> {
+    pub(crate) async fn token(&self) -> Result<String, String> {
         let mut cached = self.token.lock().await;
         if let Some((token, _)) = cached.as_ref().filter(|(_, until)| Instant::now() < *until) {
             return Ok(token.clone());
@@ -52,7 +52,7 @@ impl OAuth2 {
         Ok(cached.insert(fresh).0.clone())
     }
 
-    pub(super) async fn expire_token(&self) {
+    pub(crate) async fn expire_token(&self) {
         *self.token.lock().await = None;
     }
 

@@ -5,7 +5,7 @@
 //! - credentials and configured headers do not follow a redirect to another origin.
 
 use std::{
-    collections::{BTreeMap, HashMap},
+    collections::{BTreeMap, BTreeSet, HashMap},
     fmt,
     path::{Path, PathBuf},
     sync::Arc,
@@ -29,12 +29,14 @@ use reqwest::{
     header::{AUTHORIZATION, HOST, HeaderMap, HeaderName, HeaderValue, LOCATION},
 };
 use rustls::ClientConfig;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 use url::{Host, Position, Url};
 
-use super::OAuth2;
+use crate::OAuth2;
 
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(10);
+/// The wait for the addresses of the other family (RFC 8305, section 3).
+const RESOLUTION_DELAY: Duration = Duration::from_millis(50);
 const MAX_REDIRECTS: usize = 10;
 /// Maximum number of cached clients. With a `server_name`, each host needs its own.
 const MAX_CLIENTS: usize = 4_096;
@@ -57,7 +59,7 @@ pub(crate) enum Auth {
 
 /// Credentials, and the settings for TLS and proxies.
 #[derive(Clone, Default)]
-pub(crate) struct HttpAccess {
+pub struct HttpAccess {
     pub(crate) auth: Option<Auth>,
     pub(crate) headers: Vec<(HeaderName, Secret)>,
     /// The TLS options other than certificates.
@@ -72,7 +74,7 @@ pub(crate) struct HttpAccess {
     /// The client whose address policy applies, as it does to checks from the API.
     pub(crate) policy: Option<Arc<client::Client>>,
     /// The origins of each secret in these settings. A request must go to one of each.
-    pub(crate) secrets: BTreeMap<String, Vec<AllowedOrigin>>,
+    pub secrets: BTreeMap<String, Vec<AllowedOrigin>>,
     pub(crate) clients: Arc<Mutex<Option<Clients>>>,
 }
 
@@ -111,7 +113,7 @@ impl Secret {
     }
 
     /// Returns the text. A file's is trimmed, and an absent secret's is empty.
-    pub(super) async fn text(secret: Option<&Self>) -> Result<String, String> {
+    pub(crate) async fn text(secret: Option<&Self>) -> Result<String, String> {
         match secret {
             None => Ok(String::new()),
             Some(Self::Inline(text)) => Ok(text.clone()),
@@ -126,15 +128,35 @@ impl Secret {
 
 impl HttpAccess {
     /// Applies a client's address policy to all requests, including those for OAuth tokens.
-    pub(crate) fn restrict(&mut self, client: &Arc<client::Client>) {
+    pub fn restrict(&mut self, client: &Arc<client::Client>) {
         self.policy = Some(Arc::clone(client));
         if let Some(Auth::OAuth2(oauth2)) = &mut self.auth {
             Arc::get_mut(oauth2).expect("a new job is not shared").access.restrict(client);
         }
     }
 
-    /// Enforces the address policy. For a name, returns the address to connect to, because a second lookup could return
-    /// another one.
+    /// Returns true if any request uses a proxy, which would bypass an address policy.
+    #[must_use]
+    pub fn has_proxy(&self) -> bool {
+        self.proxy.is_some()
+            || matches!(&self.auth, Some(Auth::OAuth2(oauth2)) if oauth2.access.has_proxy())
+    }
+
+    /// Sends requests only to the origins of the secret that the key at `pointer` names.
+    pub fn bind(&mut self, pointer: &str, name: &str, origins: &[AllowedOrigin]) {
+        self.secrets.insert(name.to_owned(), origins.to_vec());
+        if let Some(Auth::OAuth2(oauth2)) = &mut self.auth
+            && let Some(inner) = pointer.strip_prefix("/oauth2")
+        {
+            Arc::get_mut(oauth2)
+                .expect("a new job is not shared")
+                .access
+                .bind(inner, name, origins);
+        }
+    }
+
+    /// Enforces the address policy. For a name, returns the addresses to connect to, because a second lookup could
+    /// return others.
     async fn permitted_address(&self, url: &Url) -> Result<Option<String>, ProbeError> {
         let Some(client) = &self.policy else { return Ok(None) };
         let dialer = client.dialer(Origin::Api);
@@ -147,7 +169,12 @@ impl HttpAccess {
         let budget = Budget::until(Instant::now() + RESOLVE_TIMEOUT);
         let mut peers = dialer.peers(&endpoint, budget, &mut Timings::default()).await?;
         let Some(peer) = peers.next().await else { return Err(peers.exhausted(None)) };
-        Ok(Some(peer.ip().to_string()))
+        // An exporter on `localhost` often listens on only one of its addresses.
+        let mut all = BTreeSet::from([peer.ip().to_string()]);
+        while let Ok(Some(peer)) = timeout(RESOLUTION_DELAY, peers.next()).await {
+            all.insert(peer.ip().to_string());
+        }
+        Ok(Some(Vec::from_iter(all).join(" ")))
     }
 
     fn check_origins(&self, url: &Url) -> Result<(), String> {
@@ -177,19 +204,25 @@ impl HttpAccess {
     }
 
     /// Uses the token and the CA in a pod's service account directory, unless others are configured.
-    pub(crate) fn default_to_service_account(&mut self, directory: &Path) {
+    pub fn default_to_service_account(&mut self, directory: &Path) {
         let file = |name: &str| Secret::File(directory.join(name));
         self.auth.get_or_insert_with(|| Auth::Token("Bearer".to_owned(), file("token")));
         self.ca.get_or_insert_with(|| file("ca.crt"));
     }
 
     /// Builds a request with the credentials. It follows only 307 and 308 redirects within the origin.
-    pub(crate) async fn request(&self, method: Method, url: Url) -> Result<RequestBuilder, String> {
+    ///
+    /// # Errors
+    /// A file is unusable, or the URL is not allowed.
+    pub async fn request(&self, method: Method, url: Url) -> Result<RequestBuilder, String> {
         self.authorize(self.anonymous(method, url).await?).await
     }
 
     /// Sends a GET request and follows its redirects. Configured headers replace those in `defaults`.
-    pub(crate) async fn get(&self, first: Url, defaults: HeaderMap) -> Result<Response, String> {
+    ///
+    /// # Errors
+    /// Like [`Self::request`], or there is no response.
+    pub async fn get(&self, first: Url, defaults: HeaderMap) -> Result<Response, String> {
         let mut url = first.clone();
         for _ in 0..=MAX_REDIRECTS {
             let mut request =
@@ -233,7 +266,7 @@ impl HttpAccess {
     }
 
     /// Builds a request without credentials and configured headers.
-    pub(super) async fn anonymous(
+    pub(crate) async fn anonymous(
         &self,
         method: Method,
         url: Url,
