@@ -20,6 +20,7 @@ pub(crate) const CHECKS: &[CheckKind] = &[
     checks::systemd::KIND,
     checks::process::KIND,
     checks::ports::KIND,
+    logs::KIND,
     databases::postgres::KIND,
     databases::mysql::KIND,
     databases::redis::KIND,

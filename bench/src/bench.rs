@@ -17,6 +17,7 @@ mod idle;
 mod ingest;
 mod kubernetes;
 mod latency;
+mod logs;
 mod memory;
 mod ours;
 mod peer_cluster;
@@ -91,5 +92,7 @@ pub fn all() -> Vec<Bench> {
         checks::nodes::BENCH,
         checks::small::BURST,
         events::publish::BENCH,
+        scrape::profiles::BENCH,
+        logs::BENCH,
     ]
 }

@@ -3,6 +3,7 @@
 //!
 //! Invariant: neither a result nor an error contains a password from the input.
 
+mod log;
 mod pasted;
 #[cfg(test)]
 mod tests;
@@ -52,12 +53,15 @@ pub struct Guess {
     pub had_password: bool,
 }
 
-/// Guesses the resource for a URL, a host name, an IP address or `host:port`.
+/// Guesses the resource for a URL, a host name, an IP address, `host:port` or a log.
 ///
 /// # Errors
 ///
 /// The reason why the input is none of those, as a predicate: "has no host".
 pub fn guess(kinds: Kinds, input: &str) -> Result<Guess, String> {
+    if let Some(found) = log::guess(input.trim()) {
+        return Ok(found);
+    }
     let pasted = Pasted::parse(input)?;
     let check = expand(kinds, &short_form(&pasted)?)?;
     // `url` selects an `http` check for every scheme that it does not know.

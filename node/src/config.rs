@@ -63,6 +63,12 @@ static SHARED_KEYS: LazyLock<Vec<Key>> =
 static ACTION_KEYS: LazyLock<Vec<Key>> = LazyLock::new(|| actions::keys(ACTIONS));
 static ACTION: LazyLock<ValueType> = LazyLock::new(|| ValueType::Object(&ACTION_KEYS));
 
+const ALLOW: Key = Key::new(
+    "allow",
+    ValueType::Object(&[logs::FILES, logs::JOURNAL, logs::JOURNAL_DIRECTORY, logs::SYSLOG]),
+    "The logs that `log` checks may read on this node, beyond those of the checks in its own files.",
+);
+
 static LOCAL_KEYS: LazyLock<Vec<Key>> = LazyLock::new(|| {
     vec![
         sections::CLUSTER,
@@ -76,6 +82,7 @@ static LOCAL_KEYS: LazyLock<Vec<Key>> = LazyLock::new(|| {
         crate::backup::KEY,
         ReloadPolicy::KEY,
         traces::key(),
+        ALLOW,
     ]
 });
 
@@ -108,6 +115,8 @@ pub(crate) struct Config {
     pub(crate) secrets: BTreeMap<String, Secret>,
     /// The address policy for checks that are declared over the API.
     pub(crate) targets: Targets,
+    /// The logs that checks may read.
+    pub(crate) allow: logs::Allow,
     /// The sections that belong to kinds of check, by name.
     pub(crate) sections: Sections,
     /// The monitored resources, in document order.
@@ -315,6 +324,7 @@ fn decode(
         sinks,
         secrets,
         targets,
+        allow: logs::Allow::decode(&table.section("allow")),
         warnings: shared.warnings.clone(),
         shared,
         backup: crate::backup::decode(&table, &resolve_path),

@@ -22,6 +22,7 @@ pub(crate) const CHECKS: &[CheckKind] = &[
     checks::systemd::KIND,
     checks::process::KIND,
     checks::ports::KIND,
+    logs::KIND,
     databases::postgres::KIND,
     databases::mysql::KIND,
     databases::redis::KIND,
@@ -29,6 +30,7 @@ pub(crate) const CHECKS: &[CheckKind] = &[
     source_docker::KIND,
     source_gpu::KIND,
     source_snmp::KIND,
+    probing::profile_source::KIND,
     #[cfg(feature = "kafka")]
     source_kafka::KIND,
     #[cfg(feature = "kubernetes")]

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use configuration::{Configuration, Error, Files, Loaded, Loader, Stored};
+use logs::{Logs, OwnChecks};
 use raft::{ProposeError, Shards};
 use serde_json::Value;
 use tokio::sync::watch;
@@ -29,6 +30,7 @@ pub(super) struct FirstLoad {
 pub(super) struct Started {
     pub(super) configuration: Configuration,
     pub(super) backup: watch::Receiver<Option<backup::Settings>>,
+    pub(super) logs: Arc<Logs>,
     /// The number of resources in this node's files.
     pub(super) declared: usize,
 }
@@ -66,6 +68,8 @@ impl FirstLoad {
             warn!("{unserved}");
         }
         let declared = config.resources.len();
+        let logs = Logs::open(&config.node.data_dir.join("logs"));
+        logs.configure(config.allow.clone(), OwnChecks::of(&config.resources, &config.node.name));
         let files = config.take_files();
         let (backup_sender, backup) = watch::channel(config.backup.clone());
         let reader = Reader {
@@ -73,6 +77,7 @@ impl FirstLoad {
             shards: shards.clone(),
             fixed: fixed_sections(&files),
             backup: backup_sender,
+            logs: Arc::clone(&logs),
         };
         let outcomes = metrics.clone();
         let loader = Loader {
@@ -102,7 +107,7 @@ impl FirstLoad {
             Err(error) => error!("{error}; the previous configuration remains active"),
             Ok(()) => {}
         }
-        Ok(Started { configuration, backup, declared })
+        Ok(Started { configuration, backup, logs, declared })
     }
 }
 
@@ -157,6 +162,7 @@ struct Reader {
     shards: Shards,
     fixed: Vec<(String, Value)>,
     backup: watch::Sender<Option<backup::Settings>>,
+    logs: Arc<Logs>,
 }
 
 impl Reader {
@@ -166,6 +172,7 @@ impl Reader {
             invalid.problems.iter().map(ToString::to_string).collect::<Vec<_>>()
         })?;
         let unserved: Vec<String> = unserved_regions(&self.shards, &config).collect();
+        let own_checks = OwnChecks::of(&config.resources, &config.node.name);
         let files = config.take_files();
         let changed =
             self.fixed.iter().zip(fixed_sections(&files)).filter(|(before, now)| *before != now);
@@ -184,10 +191,14 @@ impl Reader {
         }
         warn_of_ineffective(&config);
         let backup = self.backup.clone();
+        let logs = Arc::clone(&self.logs);
         Ok(Loaded {
             files,
             needs_restart: changed,
-            activate: Box::new(move || drop(backup.send_replace(config.backup))),
+            activate: Box::new(move || {
+                backup.send_replace(config.backup);
+                logs.configure(config.allow, own_checks);
+            }),
         })
     }
 }

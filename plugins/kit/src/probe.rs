@@ -44,6 +44,12 @@ pub trait Probe: Send + Sync + 'static {
     /// dropped at any await.
     fn run(&self, deadline: Instant) -> BoxFuture<'_, ProbeResult>;
 
+    /// Like [`Self::run`], for a result that cannot change the health, as on a disconnected agent. A probe that consumes
+    /// its input must report the findings again.
+    fn run_unattended(&self, deadline: Instant) -> BoxFuture<'_, ProbeResult> {
+        self.run(deadline)
+    }
+
     /// Returns the result of a slot, given this node's own attempt. The attempts of other nodes have their own
     /// deadlines, so they cannot be part of [`Self::run`].
     fn with_peers<'a>(&'a self, local: BoxFuture<'a, ProbeResult>) -> BoxFuture<'a, ProbeResult> {

@@ -76,6 +76,10 @@ pub struct CheckContext<'a> {
 pub(crate) type ProbeFactory =
     Box<dyn Fn(CheckContext<'_>) -> Result<Arc<dyn Probe>, String> + Send + Sync>;
 
+pub(crate) fn factory(prober: impl Prober) -> ProbeFactory {
+    Box::new(move |context| prober.probe(open(&context.spec.check)?, context))
+}
+
 /// An entry in the list of check kinds in a build.
 #[derive(Clone, Copy)]
 pub struct CheckKind {
@@ -87,13 +91,7 @@ impl CheckKind {
     /// Creates the entry for a prober.
     #[must_use]
     pub const fn of<P: Prober>() -> Self {
-        Self {
-            description: Kind::of::<P::Check>(),
-            init: |shared| {
-                let prober = P::new(shared);
-                Box::new(move |context| prober.probe(open(&context.spec.check)?, context))
-            },
-        }
+        Self { description: Kind::of::<P::Check>(), init: |shared| factory(P::new(shared)) }
     }
 }
 

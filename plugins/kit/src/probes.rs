@@ -8,7 +8,7 @@ use tokio::time::Instant;
 
 use crate::{
     probe::{Probe, ProbeResult},
-    prober::{CheckContext, CheckKind, ProbeFactory, Shared},
+    prober::{CheckContext, CheckKind, ProbeFactory, Prober, Shared, factory},
 };
 
 /// Builds probes and holds their shared state.
@@ -25,6 +25,14 @@ impl Probes {
             .iter()
             .map(|kind| (kind.description.name, (*kind, (kind.init)(Arc::clone(&shared)))));
         Self { kinds: factories.collect() }
+    }
+
+    /// Replaces the prober of a kind, for one that needs more than [`Shared`].
+    #[must_use]
+    pub fn with_prober<P: Prober>(mut self, prober: P) -> Self {
+        let kind = CheckKind::of::<P>();
+        self.kinds.insert(kind.description.name, (kind, factory(prober)));
+        self
     }
 
     /// Builds the probe of a resource declared at `origin`. If that fails, the returned probe reports the error as a

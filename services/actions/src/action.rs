@@ -112,6 +112,13 @@ impl Action {
         })
     }
 
+    /// Returns true if anyone who can forge a syslog datagram could run the action, without its author having chosen that.
+    pub(crate) fn is_forgeable_through(&self, spec: &ResourceSpec) -> bool {
+        let is_syslog = spec.check.kind() == "log" && spec.check.document()["syslog"].is_array();
+        let is_named = self.selection.as_ref().is_some_and(|selection| selection.ids.is_some());
+        is_syslog && !is_named && matches!(self.mode, Mode::Auto)
+    }
+
     /// Returns false for an action that creates something.
     #[must_use]
     pub fn needs_target(&self) -> bool {

@@ -25,7 +25,8 @@ use crate::{
 };
 
 /// The sections that say what a machine is and allows, in addition to those of kinds and most keys of `history`.
-pub const LOCAL_SECTIONS: [&str; 13] = [
+pub const LOCAL_SECTIONS: [&str; 14] = [
+    "allow",
     "auth",
     "backup",
     "cluster",
@@ -42,7 +43,7 @@ pub const LOCAL_SECTIONS: [&str; 13] = [
 ];
 
 /// The sections that are compared between nodes, in addition to those of kinds.
-const COMPARED_SECTIONS: [&str; 14] = [
+const COMPARED_SECTIONS: [&str; 15] = [
     "actions",
     "alerts",
     "analysis",
@@ -52,6 +53,7 @@ const COMPARED_SECTIONS: [&str; 14] = [
     "defaults",
     "history",
     "links",
+    "profiles",
     "quotas",
     "secrets",
     "sinks",

@@ -18,13 +18,16 @@ use tokio::time::Instant;
 
 use crate::{cache::ProbeCache, decode, encode, running_probes::PeerQuery};
 
-/// The kinds that only read the state of their machine.
-const PINNED_KINDS: [&str; 4] = ["host", "systemd", "process", "ports"];
+/// The kinds that only read the state of their machine. The node's own file decides which logs those are.
+const PINNED_KINDS: [&str; 5] = ["host", "systemd", "process", "ports", "log"];
 /// The key of a request, beside the check, that has the resource's id and interval. Version 0.2.0 neither sends nor
 /// reads it.
 const RESOURCE: &str = "resource";
 /// Likewise, the key with the resource's thresholds, whose subjects a `host` check names.
 const THRESHOLDS: &str = "thresholds";
+/// Likewise, the keys with the labels and `failures`, which decide what a `log` check may read and how long it reports it.
+const LABELS: &str = "labels";
+const FAILURES: &str = "failures";
 /// The call that returns the details of a pinned check. Its request is the resource's id.
 const PINNED_DETAILS: &str = "host-check-details";
 const DETAILS_TIMEOUT: Duration = Duration::from_secs(3);
@@ -47,6 +50,8 @@ pub(crate) fn encode_spec(spec: &ResourceSpec) -> Value {
     let mut document = spec.check.to_json();
     document[RESOURCE] = json!((&spec.id, spec.interval));
     document[THRESHOLDS] = json!(spec.policy.thresholds);
+    document[LABELS] = json!(spec.labels);
+    document[FAILURES] = json!(spec.policy.failures);
     document
 }
 
@@ -60,6 +65,10 @@ pub(crate) fn decode_spec(local_node: &str, document: &Value) -> Result<Resource
         (spec.id, spec.interval) = resource;
     }
     spec.policy.thresholds = Deserialize::deserialize(&document[THRESHOLDS]).unwrap_or_default();
+    spec.labels = Deserialize::deserialize(&document[LABELS]).unwrap_or_default();
+    if let Ok(failures) = Deserialize::deserialize(&document[FAILURES]) {
+        spec.policy.failures = failures;
+    }
     spec.check = CheckSpec::new(kind, &document[kind], RunsOn::On(local_node.to_owned()));
     Ok(spec)
 }
@@ -123,6 +132,8 @@ mod tests {
             let mut spec = decode_spec("n1", &json!({kind: {"node": "n1"}})).unwrap();
             assert_eq!((spec.check.kind(), spec.check.node()), (kind, Some("n1")));
             (spec.id, spec.interval) = (ResourceId::from_natural("host:a"), Millis(7_000));
+            spec.labels = [("team", "shop".into())].into_iter().collect();
+            spec.policy.failures = 5;
             let limit = json!({"critical": 9, "direction": "above", "hysteresis": 1, "for": "5m"});
             spec.policy
                 .thresholds

@@ -29,6 +29,8 @@ const TARGETS: &[(&str, Property)] = &[
     ("kubeconfig", source_kubernetes::fuzzing::kubeconfig),
     ("lifecycle_messages", lifecycle_messages),
     ("link_template", config::fuzzing::link_template),
+    ("log_query", logquery::fuzzing::exchange),
+    ("log_lines", tail::fuzz),
     ("mysql", databases::mysql::fuzzing::session),
     ("ntp_reply", checks::fuzzing::ntp_reply),
     ("pasted_target", pasted_target),
@@ -53,6 +55,7 @@ const TARGETS: &[(&str, Property)] = &[
     ("snmp_objects", source_snmp::fuzzing::objects),
     ("snmp_walk", source_snmp::fuzzing::walk),
     ("sql_literals", databases::fuzzing::sql_literals),
+    ("syslog_stream", logs::fuzz_syslog),
     ("traceparent", traces::fuzz_traceparent),
 ];
 

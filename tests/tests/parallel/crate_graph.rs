@@ -72,7 +72,8 @@ fn configuration_and_kinds_link_without_rocksdb_raft_or_the_api() -> Result<()> 
     let graph = Graph::load()?;
     let kinds =
         graph.0.keys().filter(|name| name.starts_with("sink-") || name.starts_with("source-"));
-    let others = ["agent", "api-types", "checks", "cli", "client", "config", "databases", "kit"];
+    let others =
+        ["agent", "api-types", "checks", "cli", "client", "config", "databases", "kit", "logs"];
     for name in kinds.map(String::as_str).chain(others) {
         let used = graph.closure(name);
         ensure!(used.contains("model"), "{name} is not a crate of the workspace");

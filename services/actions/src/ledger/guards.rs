@@ -29,6 +29,11 @@ impl Ledger {
                 return Err(format!("the action does not select {}", target.spec.id));
             }
             _ if run.cause == Cause::Manual => return Ok(()),
+            Some(target) if action.is_forgeable_through(&target.spec) => {
+                return Err(
+                    "syslog can be forged; list the target in the action's `resources`".into()
+                );
+            }
             Some(target) => check_health(target)?,
             None => {}
         }

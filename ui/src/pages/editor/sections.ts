@@ -48,8 +48,21 @@ const RARE_EXPECTATION = [
 
 export type CheckPart = "target" | "credentials" | "request" | "moreRequest" | "expected" | "moreExpected";
 
+const LOG_PARTS: Record<string, CheckPart> = {
+  files: "target",
+  journal: "target",
+  syslog: "target",
+  node: "request",
+  match: "expected",
+  ignore: "expected",
+  expect: "expected",
+  window: "expected",
+  quote: "expected",
+};
+
 export function partOf(kind: string, { name, required, is_target }: FormField): CheckPart {
   if (kind === "push") return "expected";
+  if (kind === "log") return LOG_PARTS[name] ?? "moreExpected";
   if (is_target || (required && name === "name")) return "target";
   if (CREDENTIALS.includes(name)) return "credentials";
   if (required || COMMON_REQUEST.includes(name) || SOURCE_ACCESS.includes(name)) return "request";

@@ -61,7 +61,15 @@ fn evidence_on_the_target_replaces_a_lost_result() {
 
 #[test]
 fn each_guard_rejects_an_alert_once_with_its_reason() {
-    let cases: [Case; 7] = [
+    let cases: [Case; 8] = [
+        (
+            |world| {
+                let keys = serde_json::json!({"syslog": ["192.0.2.1"]});
+                Arc::make_mut(&mut world.target(0).spec).check =
+                    model::CheckSpec::new("log", &keys, model::check::RunsOn::Anywhere);
+            },
+            "syslog can be forged",
+        ),
         (|world| world.target(0).status = HealthStatus::Unknown, "UNKNOWN"),
         (|world| world.target(0).is_in_maintenance = true, "maintenance"),
         (|world| world.target(0).suppressed_by = Some(id(1)), "caused by service:1"),
