@@ -29,6 +29,7 @@ use crate::{
     path::WindowPath as Name,
     query::NoQuery,
     routes::{Class::Standard, Routes},
+    service_profiles,
     state::ApiState,
     stored::etag,
 };
@@ -127,6 +128,10 @@ pub(crate) async fn list_dashboards(
     }
     let own = api.caller().scope().team();
     all.retain(|_, (_, scope, _)| own.contains(scope));
+    for one in service_profiles::dashboards(&api) {
+        let title = one.document["title"].as_str().unwrap_or_default().to_owned();
+        all.entry(one.name).or_insert((title, Scope::ALL, one.owner));
+    }
     let listed = all.into_iter().map(|(name, (title, scope, owner))| {
         let Ownership { managed_by, declared_in, version } = ownership(&owner);
         Listed { name, title, scope: scope_text(&scope), managed_by, declared_in, version }
@@ -146,14 +151,27 @@ pub(crate) async fn get_dashboard(
     Name(name): Name,
     _: NoQuery,
 ) -> Result<Response, ApiError> {
-    let (dashboard, owner) = match declared(&api).into_iter().find(|object| object.name == name) {
+    let (dashboard, owner) = match find(&api, &name) {
+        Ok(found) => found,
+        Err(error) => {
+            let mut all = service_profiles::dashboards(&api).into_iter();
+            let found = all.find(|one| one.name == name).ok_or(error)?;
+            (read(&found.document)?, found.owner)
+        }
+    };
+    Ok(respond(name, &dashboard, &owner))
+}
+
+/// Returns a declared or saved dashboard that the caller can see.
+fn find(api: &ApiState, name: &str) -> Result<(StoredDashboard, Owner), ApiError> {
+    let (dashboard, owner) = match declared(api).into_iter().find(|object| object.name == name) {
         Some(object) => (read(&object.settings().into())?, object.owner),
-        None => DASHBOARDS.get(&api, &name).map(|(version, one)| (one, Owner::Api(version)))?,
+        None => DASHBOARDS.get(api, name).map(|(version, one)| (one, Owner::Api(version)))?,
     };
     if !api.caller().scope().team().contains(&dashboard.scope) {
         return Err(ApiError::new(Kind::NotFound, format!("there is no dashboard {name}")));
     }
-    Ok(respond(name, &dashboard, &owner))
+    Ok((dashboard, owner))
 }
 
 /// Saves a dashboard.

@@ -30,7 +30,7 @@ const MAX_MINUTES: u64 = 1_440;
 const DEFAULT_LINKS: u64 = 1_000;
 const MAX_LINKS: u64 = 5_000;
 
-/// Lists the connections between services that `host` checks have seen, and suggests values for `depends_on`.
+/// Lists the connections between services that `host` checks and profiles have seen, and suggests values for `depends_on`.
 #[utoipa::path(
     get, path = "/api/v1/dependencies", tag = "resources", operation_id = "listDependencies",
     params(
@@ -44,17 +44,37 @@ pub(crate) async fn list_dependencies(
     RequestContext(api): RequestContext,
     mut query: Query,
 ) -> Result<Response, ApiError> {
-    let request = Request {
+    let mut request = Request {
         resource: query.take("resource", str::parse),
         minutes: query.take("minutes", number(1, MAX_MINUTES)).unwrap_or(DEFAULT_MINUTES),
         limit: query.take("limit", number(1, MAX_LINKS)).unwrap_or(DEFAULT_LINKS) as usize,
+        calls: Vec::new(),
     };
     query.finish()?;
     let stamp = Stamp::replicated(api.local_revision(), api.shards());
     let state = api.clone();
     let run = move |context: QueryContext<'_>| {
         let declarations = (state.hooks().declarations)();
-        request.run(state.shards(), &declarations.node, state.caller().scope().selector(), context)
+        let context = context.for_display();
+        let mut is_complete = true;
+        for plan in crate::service_profiles::catalog(&state).plans().values() {
+            match plan.calls(&context, &context.bounds, state.shards().now()) {
+                Ok(calls) => request.calls.extend(calls),
+                Err(_) => is_complete = false,
+            }
+        }
+        let view = request.run(
+            state.shards(),
+            &declarations.node,
+            state.caller().scope().selector(),
+            context,
+        );
+        view.map(|mut view| {
+            view.warnings.extend(
+                (!is_complete).then(|| "the `calls` of a profile cannot be read".to_owned()),
+            );
+            view
+        })
     };
     let view = history(&api)?.query(api.limits().write_timeout(), run).await?;
     Ok((stamp, Json(view.map_err(|error| query_error(&error))?)).into_response())

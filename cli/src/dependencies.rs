@@ -123,6 +123,15 @@ async fn accept(
     output: &Output,
 ) -> Result<Verdict, CliError> {
     let owner = find_suggestion(links, from, to)?.client.managed_by.as_deref().unwrap_or_default();
+    if owner == "source:profiles" {
+        note(&format!("{from} was not changed; add this to the entry of its profile:"));
+        output.print(&format!(
+            "overrides:\n  - id: {}\n    depends_on: [{}]\n",
+            json!(from),
+            json!(to)
+        ))?;
+        return Ok(Verdict::Bad);
+    }
     if owner != "api" {
         note(&format!(
             "{from} is managed by {owner} and was not changed; add this to its declaration:"

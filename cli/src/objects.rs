@@ -6,6 +6,7 @@ mod apply;
 pub(crate) mod edit;
 pub(crate) mod export;
 pub(crate) mod kind;
+mod profile;
 pub(crate) mod secret;
 pub(crate) mod settings;
 pub(crate) mod store;
@@ -27,7 +28,7 @@ use crate::{
 pub(crate) use apply::{ApplyArgs, run as apply};
 use edit::{CreateArgs, EditArgs};
 use export::ExportArgs;
-use kind::{DASHBOARD, OBJECTIVE, RECEIVER, SCHEDULE, SCRAPE_JOB, SECRET, STATUS_PAGE};
+use kind::{DASHBOARD, OBJECTIVE, PROFILE, RECEIVER, SCHEDULE, SCRAPE_JOB, SECRET, STATUS_PAGE};
 pub use kind::{Kind, MAINTENANCE_WINDOW, RESOURCE, RULE};
 
 /// The commands for each kind of object, which are flattened into the top level. The binary adds `rule`, which also has
@@ -46,6 +47,9 @@ pub enum ObjectsCommand {
     /// Manage the jobs that scrape Prometheus metrics
     #[command(subcommand, alias = "scrape-jobs", mut_subcommands(|verb| SCRAPE_JOB.with_examples(verb)))]
     ScrapeJob(Verb),
+    /// Manage the service profiles that turn metrics into health
+    #[command(subcommand, alias = "profiles", mut_subcommands(|verb| PROFILE.with_examples(verb)))]
+    Profile(profile::ProfileCommand),
     /// Manage saved dashboards
     #[command(subcommand, alias = "dashboards", mut_subcommands(|verb| DASHBOARD.with_examples(verb)))]
     Dashboard(Verb),
@@ -102,6 +106,7 @@ pub async fn run(
         ObjectsCommand::Schedule(command) => on_call::run_schedule(command, client, output).await,
         ObjectsCommand::Objective(verb) => run_verb(&OBJECTIVE, verb, client, output).await,
         ObjectsCommand::ScrapeJob(verb) => run_verb(&SCRAPE_JOB, verb, client, output).await,
+        ObjectsCommand::Profile(command) => profile::run(command, client, output).await,
         ObjectsCommand::Dashboard(verb) => run_verb(&DASHBOARD, verb, client, output).await,
         ObjectsCommand::StatusPage(command) => status_page::run(command, client, output).await,
         ObjectsCommand::Secret(command) => secret::run(command, client, output).await,

@@ -9,7 +9,7 @@ use sha2::{Digest, Sha256};
 use crate::{declared_id, declared_source_id};
 
 /// Keys for which an empty value equals none. That is not so for others, such as `auth: {}` or `group_by: []`.
-const COLLECTIONS: [&str; 22] = [
+const COLLECTIONS: [&str; 23] = [
     "actions",
     "alerts",
     "annotations",
@@ -23,6 +23,7 @@ const COLLECTIONS: [&str; 22] = [
     "labels",
     "links",
     "objectives",
+    "profiles",
     "resources",
     "routes",
     "rule_files",

@@ -123,6 +123,12 @@ impl Requirement {
     }
 }
 
+impl From<Requirement> for Selector {
+    fn from(requirement: Requirement) -> Self {
+        Self(vec![requirement])
+    }
+}
+
 impl FromStr for Selector {
     type Err = InvalidSelector;
 

@@ -5,6 +5,7 @@ mod cli;
 mod config;
 mod kinds;
 mod run;
+mod shipped_profiles;
 mod telemetry;
 
 #[cfg(feature = "chaos")]
@@ -28,5 +29,6 @@ fn main() -> ExitCode {
     }
     #[cfg(feature = "chaos")]
     kit::chaos::set_hook(raft::chaos::strike);
+    profiles::shipped::register(&shipped_profiles::ALL);
     cli::main()
 }

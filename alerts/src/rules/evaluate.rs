@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeSet, HashSet};
 
+use logquery::Count;
 use model::WallTime;
 use promql::{Query, QueryLimits, QueryValue, Queryable, Series, Steps};
 use series::{Batch, Datum, STALE, Samples};
@@ -97,6 +98,23 @@ pub(super) fn value(series: &Series) -> f64 {
     series.samples.values.first().copied().unwrap_or_default()
 }
 
+/// Renders a template of [`super::compile_template`] for one series. It cannot make queries. Needs a stack of
+/// [`promql::STACK_SIZE`].
+#[must_use]
+pub fn render_template(template: &Template, series: &Series, at: WallTime) -> String {
+    let data = fields([
+        ("Labels", pairs(&labels(series.labels.iter()))),
+        ("Value", Value::Float(value(series))),
+        ("ExternalLabels", pairs(&Labels::new())),
+        ("ExternalURL", "".into()),
+    ]);
+    let text = template.render(&data, &mut RenderContext::new(at, ""));
+    format!(
+        "{:.1024}",
+        text.unwrap_or_else(|reason| format!("<error expanding template: {reason}>"))
+    )
+}
+
 impl Rule {
     /// Evaluates the rule. Needs a stack of [`promql::STACK_SIZE`].
     ///
@@ -104,10 +122,33 @@ impl Rule {
     ///
     /// Fails if the query fails, a limit is exceeded or labels collide. The rule's alerts then stay unchanged.
     pub fn evaluate(&self, context: &RuleContext<'_>) -> Result<Evaluation, String> {
+        let query = self.query.as_ref().ok_or("only its log store can evaluate this rule")?;
+        self.evaluate_with(context, |context| context.vector(query))
+    }
+
+    /// Like [`Self::evaluate`], given the result from the log store.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a limit is exceeded or labels collide.
+    pub fn evaluate_counts(
+        &self,
+        counts: Vec<Count>,
+        context: &RuleContext<'_>,
+    ) -> Result<Evaluation, String> {
+        let found = counts.into_iter().map(|count| one(count.labels, count.value));
+        self.evaluate_with(context, |_| Ok(found.collect()))
+    }
+
+    fn evaluate_with(
+        &self,
+        context: &RuleContext<'_>,
+        query: impl FnOnce(&RuleContext<'_>) -> Result<Vec<Series>, String>,
+    ) -> Result<Evaluation, String> {
         // The queries of templates use these limits, too.
         let bounds = QueryLimits { scope: self.scope.clone(), ..context.bounds.clone() };
         let context = &RuleContext { bounds: &bounds, ..*context };
-        let mut found = context.vector(&self.query)?;
+        let mut found = query(context)?;
         let max_alerts = if self.scope.is_all() { MAX_ALERTS } else { MAX_ALERTS_PER_SCOPE };
         let max = if self.is_alert { self.limit.min(max_alerts) } else { self.limit };
         if found.len() > max {
@@ -176,6 +217,10 @@ impl Rule {
         // Without the rule's own labels, so that editing them does not resolve the alert.
         let subject = Some(crate::Fingerprint::of(&own));
         own.remove(series::NAME);
+        let page = match self.query {
+            Some(_) => format!("explore?expr={}", gotmpl::url_encode(&self.expr)),
+            None => format!("rules?q={}", gotmpl::url_encode(&self.name)),
+        };
         DesiredAlert {
             subject,
             labels: labels(
@@ -183,11 +228,7 @@ impl Rule {
             ),
             annotations,
             value: promql::format_value(value(series)),
-            generator_url: format!(
-                "{}/ui/explore?expr={}",
-                context.external_url,
-                gotmpl::url_encode(&self.expr)
-            ),
+            generator_url: format!("{}/ui/{page}", context.external_url),
             pending_for: self.pending_for,
             scope: self.scope.clone(),
             ..DesiredAlert::default()

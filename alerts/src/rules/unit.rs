@@ -42,6 +42,8 @@ pub struct Suite {
 pub struct Case {
     /// Name of the test, which may be empty.
     pub name: String,
+    /// The time for which rules are evaluated at least, for further checks that read their series.
+    min_duration: Millis,
     start: WallTime,
     interval: Millis,
     input: Vec<(series::Labels, Vec<Option<f64>>)>,
@@ -117,6 +119,7 @@ impl Case {
         });
         Self {
             name: fields.optional("name", word).unwrap_or_default(),
+            min_duration: Millis(0),
             start: fields.optional("start_timestamp", start).unwrap_or_default(),
             interval: fields.optional("interval", parse_positive_duration).unwrap_or(interval),
             input: fields.each("input_series", MAX_ENTRIES, |one| {
@@ -132,13 +135,15 @@ impl Case {
 }
 
 impl Suite {
-    /// Decodes a test file.
-    pub fn decode(root: &mut Fields<'_>) -> Self {
+    /// Decodes a test file. `more` decodes further keys of each test, and returns the last time that they refer to.
+    pub fn decode(root: &mut Fields<'_>, mut more: impl FnMut(&mut Fields<'_>) -> Millis) -> Self {
         let interval =
             root.optional("evaluation_interval", parse_positive_duration).unwrap_or(MINUTE);
         Self {
             rule_files: root.optional("rule_files", texts).unwrap_or_default(),
-            cases: root.each("tests", MAX_ENTRIES, |case| Some(Case::decode(case, interval))),
+            cases: root.each("tests", MAX_ENTRIES, |case| {
+                Some(Case { min_duration: more(case), ..Case::decode(case, interval) })
+            }),
             order: root.optional("group_eval_order", texts).unwrap_or_default(),
             is_fuzzy: root.optional("fuzzy_compare", boolean).unwrap_or(false),
             interval,
@@ -146,8 +151,15 @@ impl Suite {
     }
 
     /// Runs a test on an empty store, and returns its failures. Needs a stack of [`promql::STACK_SIZE`].
+    /// `more` makes further checks, given the context at the start and the evaluation interval.
     #[must_use]
-    pub fn run(&self, case: &Case, groups: &[Group], store: &Store) -> Vec<String> {
+    pub fn run(
+        &self,
+        case: &Case,
+        groups: &[Group],
+        store: &Store,
+        more: impl FnOnce(&RuleContext<'_>, Millis) -> Vec<String>,
+    ) -> Vec<String> {
         let query_limits = QueryLimits {
             bytes: 1 << 30,
             deadline: Instant::now() + TEST_TIMEOUT,
@@ -175,6 +187,7 @@ impl Suite {
         failures.extend(case.queries.iter().filter_map(|test| {
             self.check_expr(test, &RuleContext { at: case.start.plus(test.at), ..context }).err()
         }));
+        failures.extend(more(&context, self.interval));
         failures
     }
 
@@ -196,13 +209,15 @@ impl Suite {
                 })
             })
             .collect();
+        // A rule on a log store fails only the tests of its own alerts.
+        let is_tested = |name: &str| case.alerts.iter().any(|(_, alert, _)| alert == name);
+        rules.retain(|(rule, ..)| rule.query.is_some() || is_tested(&rule.name));
         let last = case
             .alerts
             .iter()
             .map(|test| test.0)
             .chain(case.queries.iter().map(|test| test.at))
-            .max()
-            .unwrap_or_default();
+            .fold(case.min_duration, Millis::max);
         let (mut dispatcher, mut failures) = (Dispatcher::default(), Vec::new());
         for elapsed in (0..=last.0).step_by(self.interval.0 as usize).map(Millis) {
             if Instant::now() > context.bounds.deadline {

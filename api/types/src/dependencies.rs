@@ -25,7 +25,7 @@ pub struct DependencyView {
     pub client: DependencyEndView,
     /// The end that accepted them.
     pub server: DependencyEndView,
-    /// The address and port that the client connected to.
+    /// The address and port that the client connected to. Empty for requests that a service profile has seen.
     #[schema(examples("192.0.2.7:5432"))]
     pub address: String,
     /// Number of connections when they were last seen.

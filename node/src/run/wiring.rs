@@ -8,6 +8,7 @@ use client::{
     secrets::{Secret, SecretValue},
     tls::SetupError,
 };
+use configuration::Configuration;
 use history::History;
 use kit::{
     Probes, Shared,
@@ -16,6 +17,7 @@ use kit::{
     sink::{EventSink, Resources, SinkContext, SinkError},
 };
 use model::{Resource, ResourceId, ShardId};
+use probing::profile_source::Profiles;
 use raft::Shards;
 
 use crate::{
@@ -78,6 +80,19 @@ pub(super) fn history(
 ) -> std::io::Result<History> {
     let memory = super::memory::limit(config.node.memory_limit).unwrap_or(DEFAULT_MEMORY_BYTES);
     History::start(shards.clone(), settings, config.node.data_dir.join(raft::HISTORY), memory)
+}
+
+pub(super) fn profiles(
+    shards: &Shards,
+    history: &History,
+    configuration: &Configuration,
+) -> Profiles {
+    let configuration = configuration.clone();
+    Profiles {
+        shards: shards.clone(),
+        history: history.clone(),
+        catalog: Arc::new(move || Arc::clone(&configuration.current().settings.profiles)),
+    }
 }
 
 /// Opens all sinks sequentially.

@@ -8,6 +8,7 @@ mod import;
 mod objects;
 mod offline;
 mod operate;
+mod profiles;
 mod replay;
 mod shortcuts;
 mod spellings;

@@ -48,6 +48,11 @@ pub fn read(fields: &mut Fields<'_>) -> Dashboard {
     }
 }
 
+/// Reports the problems of the dashboard of a profile.
+pub fn validate(fields: &mut Fields<'_>) {
+    read(fields);
+}
+
 /// Validates the section `dashboards`.
 pub(crate) fn validate_all(root: &mut Fields<'_>) {
     // The name is part of the dashboard's URL, like the id of a resource.

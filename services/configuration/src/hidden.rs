@@ -31,7 +31,7 @@ pub(crate) const INCLUDING_KEYS: [&str; 5] = [
     "templates",
 ];
 /// The keys below which nothing is hidden: the API shows rules and dashboards to every reader.
-const PUBLIC_KEYS: [&str; 4] = ["dashboards", "groups", "rule_groups", "templates"];
+const PUBLIC_KEYS: [&str; 5] = ["dashboards", "groups", "profiles", "rule_groups", "templates"];
 
 /// Returns a document with `***` in place of credentials.
 pub(crate) fn hide(document: &Value, kinds: Kinds) -> Value {

@@ -56,6 +56,8 @@ pub const SCRAPE_JOBS: &Kind = &Kind {
     is_sensitive: true,
     ..plain("scrape-jobs", "scrape job", "/history/scrape_configs", 500)
 };
+/// Service profiles, and adjustments of them.
+pub const PROFILES: &Kind = &plain("profiles", "profile", "/profiles", profiles::MAX_ENTRIES);
 /// Public status pages.
 pub const STATUS_PAGES: &Kind = &plain("status-pages", "status page", "/status_pages", 50);
 /// Dashboards. The API stores them itself, because no service runs them.
@@ -68,8 +70,16 @@ pub const SECRETS: &Kind = &Kind {
 };
 
 /// The kinds that are lists in the shared configuration.
-pub(crate) const LISTED: [&Kind; 7] =
-    [RULE_GROUPS, RECEIVERS, SCHEDULES, OBJECTIVES, SCRAPE_JOBS, STATUS_PAGES, DASHBOARDS];
+pub(crate) const LISTED: [&Kind; 8] = [
+    RULE_GROUPS,
+    RECEIVERS,
+    SCHEDULES,
+    OBJECTIVES,
+    SCRAPE_JOBS,
+    PROFILES,
+    STATUS_PAGES,
+    DASHBOARDS,
+];
 
 impl Kind {
     /// Returns the objects that a document declares.

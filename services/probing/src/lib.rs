@@ -14,6 +14,7 @@ mod missing_metrics;
 mod moving_source;
 mod peers;
 mod pinned;
+pub mod profile_source;
 mod reachability;
 mod region;
 mod running_probes;

@@ -36,6 +36,8 @@ pub struct Request {
     pub minutes: u64,
     /// Maximum number of listed dependencies.
     pub limit: usize,
+    /// The callers that service profiles have seen, each with the resource that it calls.
+    pub calls: Vec<(ResourceId, ResourceId)>,
 }
 
 impl Request {
@@ -60,7 +62,8 @@ impl Request {
         let resources: Vec<_> = resources.collect();
         let specs: Vec<_> = resources.iter().map(|resource| &*resource.spec).collect();
         // Discover across all scopes and filter afterwards, because a hidden host can make an address ambiguous.
-        let mut links = links::discover(&series, &current, &specs, only_node(shards, node));
+        let mut links =
+            links::discover(&series, &current, &specs, only_node(shards, node), &self.calls);
         links.retain_mut(|link| link.restrict(|spec| scope.matches(&spec.labels)));
         links.retain(|link| self.resource.as_ref().is_none_or(|id| link.involves(id)));
         let owner = |id: &ResourceId| Some(shards.local_resource(id)?.identity.owner.to_string());

@@ -43,6 +43,7 @@ const Users = lazy(() => import("../pages/users/Users"));
 const Tokens = lazy(() => import("../pages/users/Tokens"));
 const Secrets = lazy(() => import("../pages/settings/Secrets"));
 const Agents = lazy(() => import("../pages/settings/Agents"));
+const Profiles = lazy(() => import("../pages/settings/Profiles"));
 const ScrapeJobs = lazy(() => import("../pages/settings/ScrapeJobs"));
 const MaintenancePage = lazy(() => import("../pages/resources/MaintenancePage"));
 const Rules = lazy(() => import("../pages/rules/Rules"));
@@ -118,6 +119,7 @@ function Pages() {
             <Route path="/tokens" component={Tokens} />
             <Route path="/secrets" component={Secrets} />
             <Route path="/agents" component={Agents} />
+            <Route path="/profiles" component={Profiles} />
             <Route path="/scrape-jobs" component={ScrapeJobs} />
             <Route path="/maintenance" component={MaintenancePage} />
             <Route path="/rules" component={Rules} />

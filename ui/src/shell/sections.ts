@@ -53,6 +53,7 @@ const SECTIONS: Section[] = [
       { path: "/dashboards", name: "Dashboards" },
       { path: "/explore", name: "Explore" },
       { path: "/scrape-jobs", name: "Scrape jobs" },
+      { path: "/profiles", name: "Profiles" },
     ],
   },
   {

@@ -38,10 +38,10 @@
 {{/* The part of a configuration that a reload cannot change. Unknown sections count too, to be safe. */}}
 {{- define "bellwether.needsRestart" -}}
 {{- $local := omit . "resources" "sources" "templates" "defaults" "alerts" "actions" "analysis" "links" "status_pages"
-  "dashboards" "quotas" "history" "secrets" "encryption" "backup" "reload" }}
+  "dashboards" "profiles" "quotas" "history" "secrets" "encryption" "backup" "reload" }}
 {{- /* These keys only hold YAML anchors. */}}
 {{- range keys $local }}{{ if hasPrefix "x-" . }}{{ $local = omit $local . }}{{ end }}{{ end }}
-{{- with omit (.history | default dict) "scrape_configs" "remote_write" "external" "otlp" "prometheus_config_file" }}
+{{- with omit (.history | default dict) "scrape_configs" "remote_write" "external" "log_stores" "otlp" "prometheus_config_file" }}
 {{- $local = set $local "history" . }}
 {{- end }}
 {{- toYaml $local }}

@@ -100,8 +100,8 @@ fn maintenance_window_needs_resources_and_exactly_one_end() {
 #[test]
 fn every_kind_of_object_has_the_same_verbs_and_its_own_examples() {
     let root = Cli::command();
-    for noun in
-        "rule receiver schedule objective scrape-job status-page dashboard secret".split(' ')
+    for noun in "rule receiver schedule objective scrape-job profile status-page dashboard secret"
+        .split(' ')
     {
         for verb in [
             "list -o json",

@@ -1,6 +1,9 @@
 //! The commands that read rule and route files: `rule validate`, `route validate`, `rule test` and `route test`.
 
-use std::path::{Path, PathBuf};
+use std::{
+    path::{Path, PathBuf},
+    sync::Arc,
+};
 
 use alerts::rules::{self, Group, Suite};
 use clap::Subcommand;
@@ -14,6 +17,7 @@ use cli::{
     text::counted,
 };
 use pager::Alertmanager;
+use profiles::{Catalog, Profile, unit::ProfileTest};
 use serde_json::json;
 
 use super::check::{as_warning, may_be_stored, report_invalid, warn};
@@ -33,7 +37,7 @@ pub(crate) enum RuleCommand {
         #[arg(value_name = "FILE", required = true)]
         files: Vec<PathBuf>,
     },
-    /// Run rule unit tests in the format of `promtool test rules`
+    /// Run unit tests of rules and profiles, in the format of `promtool test rules`
     #[command(after_help = "Example:\n  bellwether rule test tests/*.yml")]
     Test {
         /// Test files
@@ -169,26 +173,64 @@ impl CheckFiles {
     }
 }
 
-fn suite(file: &Path) -> Result<(Suite, Vec<Group>), InvalidConfig> {
+/// A test file, with the rules and profiles that it names.
+struct TestFile {
+    suite: Suite,
+    groups: Vec<Group>,
+    /// One for each case of the suite.
+    profile_tests: Vec<ProfileTest>,
+    catalog: Catalog,
+    profiles: Vec<Arc<Profile>>,
+}
+
+fn test_file(file: &Path) -> Result<TestFile, InvalidConfig> {
     let mut read = None;
-    let problems = document(file, &mut |root| read = Some(Suite::decode(root)));
+    let mut profile_files = Vec::new();
+    let mut profile_tests = Vec::new();
+    let problems = document(file, &mut |root| {
+        profile_files = root.optional("profile_files", model::decode::texts).unwrap_or_default();
+        read = Some(Suite::decode(root, |case| {
+            let test = ProfileTest::decode(case);
+            let duration = test.duration().unwrap_or_default();
+            profile_tests.push(test);
+            duration
+        }));
+    });
     let invalid = |reason: String| {
         InvalidConfig::new(vec![ConfigProblem::of_file(file.display().to_string(), reason)])
     };
     let suite = ok_if_valid(read, problems)?.filter(|suite| !suite.cases.is_empty());
     let suite = suite.ok_or_else(|| invalid("has no `tests`".to_owned()))?;
-    let found = suite
-        .rule_files
-        .iter()
-        .map(|pattern| history::files(&file.with_file_name("").join(pattern)))
-        .collect::<Result<Vec<_>, _>>();
-    Ok((suite, groups(&found.map_err(invalid)?.concat())?))
+    let find = |patterns: &[String]| {
+        let found =
+            patterns.iter().map(|pattern| history::files(&file.with_file_name("").join(pattern)));
+        found.collect::<Result<Vec<_>, _>>().map(|all| all.concat()).map_err(invalid)
+    };
+    let groups = groups(&find(&suite.rule_files)?)?;
+    let mut catalog = Catalog::default();
+    let mut profiles = Vec::new();
+    let mut problems = Vec::new();
+    for file in find(&profile_files)? {
+        problems.extend(document(&file, &mut |root| {
+            let mut add = |entry: &mut model::decode::Fields<'_>| {
+                catalog.add(entry, configuration::dashboard::validate)
+            };
+            // A file has one profile, or is a configuration.
+            if root.raw(profiles::KEY.name).is_some() {
+                profiles.extend(root.each(profiles::KEY.name, profiles::MAX_ENTRIES, add));
+                root.ignore_rest();
+            } else {
+                profiles.extend(add(root));
+            }
+        }));
+    }
+    ok_if_valid(TestFile { suite, groups, profile_tests, catalog, profiles }, problems)
 }
 
 pub(crate) fn test(files: &[PathBuf], output: &Output) -> Result<Verdict, CliError> {
     let (mut results, mut report, mut failed) = (Vec::new(), Vec::new(), 0);
     for file in files {
-        let (suite, groups) = match suite(file) {
+        let TestFile { suite, groups, profile_tests, catalog, profiles } = match test_file(file) {
             Ok(read) => read,
             Err(invalid_config) => return report_invalid(file, &invalid_config, output),
         };
@@ -198,7 +240,11 @@ pub(crate) fn test(files: &[PathBuf], output: &Output) -> Result<Verdict, CliErr
             let (store, _directory) = store.map_err(|reason| {
                 CliError::Failed(format!("cannot create a temporary store for samples: {reason}; set TMPDIR to a writable directory"))
             })?;
-            let failures = rules::with_stack(|| suite.run(case, &groups, &store));
+            let failures = rules::with_stack(|| {
+                suite.run(case, &groups, &store, |context, interval| {
+                    profile_tests[index].run(catalog.plan_for_tests(&profiles), context, interval)
+                })
+            });
             let name =
                 if case.name.is_empty() { format!("tests[{index}]") } else { case.name.clone() };
             report.push(format!(

@@ -44,7 +44,8 @@ impl<'a> End<'a> {
 pub(super) struct Link<'a> {
     pub(super) client: End<'a>,
     pub(super) server: End<'a>,
-    pub(super) address: SocketAddr,
+    /// `None` for requests that a profile has seen.
+    pub(super) address: Option<SocketAddr>,
     pub(super) connections: u64,
     pub(super) status: Status,
 }
@@ -90,6 +91,7 @@ pub(super) fn discover<'a>(
     current: &HashSet<Labels>,
     specs: &[&'a ResourceSpec],
     only_node: Option<Machine<'a>>,
+    calls: &[(ResourceId, ResourceId)],
 ) -> Vec<Link<'a>> {
     let (hosts, containers) = (Services::hosts_of(specs), Containers::of(series));
     let series = series.iter().filter(|one| hosts.contains_key(&Machine::of_series(&one.labels)));
@@ -106,9 +108,26 @@ pub(super) fn discover<'a>(
     };
     let peers = peers(&series, current, &containers);
     let mut links: Vec<Link<'a>> = peers.into_iter().filter_map(link).collect();
+    links.extend(of_calls(calls, specs));
     set_statuses(&mut links, specs);
     links.sort_by_key(|link| (link.status, link.client.resource().map(|spec| &spec.id)));
     links
+}
+
+fn of_calls<'a>(calls: &[(ResourceId, ResourceId)], specs: &[&'a ResourceSpec]) -> Vec<Link<'a>> {
+    let candidates = specs.iter().filter(|_| !calls.is_empty());
+    let by_id: BTreeMap<_, _> = candidates.map(|spec| (&spec.id, *spec)).collect();
+    let end = |id: &ResourceId| Some(End { service: Some(*by_id.get(id)?), ..End::default() });
+    let links = calls.iter().filter_map(|(from, to)| {
+        Some(Link {
+            client: end(from)?,
+            server: end(to)?,
+            address: None,
+            connections: 0,
+            status: Status::Observed,
+        })
+    });
+    links.collect()
 }
 
 fn peers<'a>(
@@ -155,7 +174,7 @@ fn link<'a>(
     (peer.was_open || !process.name.is_empty() || !may_be_check).then_some(Link {
         client,
         server,
-        address,
+        address: Some(address),
         connections,
         status,
     })

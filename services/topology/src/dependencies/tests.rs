@@ -81,7 +81,13 @@ impl World {
 
     fn links(&self) -> Vec<Link<'_>> {
         let current = self.series[self.ended..].iter().map(|one| one.labels.clone()).collect();
-        discover(&self.series, &current, &self.specs.iter().collect::<Vec<_>>(), self.only_node)
+        discover(
+            &self.series,
+            &current,
+            &self.specs.iter().collect::<Vec<_>>(),
+            self.only_node,
+            &[],
+        )
     }
 
     fn lines(&self) -> Vec<String> {

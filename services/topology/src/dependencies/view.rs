@@ -19,7 +19,7 @@ pub(super) fn dependency_view(
     DependencyView {
         client: view(link.client),
         server: view(link.server),
-        address: link.address.to_string(),
+        address: link.address.map(|address| address.to_string()).unwrap_or_default(),
         connections: link.connections,
         status: link.status.as_str().to_owned(),
     }

@@ -73,6 +73,7 @@ async fn every_kind_is_created_changed_and_deleted_with_preconditions() -> Resul
         ("schedules", schedule("anna"), json!({"shift": "1d"})),
         ("objectives", json!({"target_percent": 99}), json!({"target_percent": 99.5})),
         ("scrape-jobs", scrape_job(&mock, "/metrics"), json!({"scrape_interval": "2m"})),
+        ("profiles", json!({"adjusts": "node"}), json!({"limits": {"cpu_percent": 50}})),
         ("status-pages", page, json!({"title": "Two"})),
         ("dashboards", json!({"title": "One"}), json!({"title": "Two"})),
         ("secrets", secret, json!({"value": "another"})),

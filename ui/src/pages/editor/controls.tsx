@@ -33,8 +33,8 @@ interface KindProps {
 }
 
 export function KindPicker({ kinds, form, onChange }: KindProps) {
-  // An agent's own check is created when it enrols.
-  const offered = kinds.filter((one) => one.name !== "agent" || one === form);
+  // An agent's own check is created when it enrols, and the source of profiles when a job has one.
+  const offered = kinds.filter((one) => !["agent", "profiles"].includes(one.name) || one === form);
   const options = (isSource: boolean) =>
     offered
       .filter((one) => one.is_source === isSource)

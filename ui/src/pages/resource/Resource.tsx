@@ -26,9 +26,11 @@ import { History } from "./History";
 import { OpenPorts } from "./OpenPorts";
 import { Ownership } from "./Ownership";
 import { Ports } from "./Ports";
+import { ProfileDashboardLink } from "./ProfileDashboardLink";
 import { Relations } from "./Relations";
 import { ResourceCapacity } from "./ResourceCapacity";
 import { ResourceLinks } from "./ResourceLinks";
+import { ResourceLogs } from "./ResourceLogs";
 import "../../styles/details.css";
 import "../../styles/history.css";
 
@@ -197,6 +199,7 @@ function Details({ resource }: { resource: ResourceData }) {
           <Ownership resource={resource} />
         </p>
         {description && <Hint>{description}</Hint>}
+        <ProfileDashboardLink resource={resource} />
         <ResourceLinks id={id} />
       </div>
       {resource.stale_since && (
@@ -213,6 +216,7 @@ function Details({ resource }: { resource: ResourceData }) {
       <Summary resource={resource} upstream={checkDetails.data?.replication?.upstream?.resource_id} />
       {resource.ping_url && <Heartbeat resource={resource} url={resource.ping_url} />}
       <History resource={resource} tables={checkDetails.data?.tables} />
+      <ResourceLogs id={id} />
       {covering && covering.length > 0 && (
         <Card title="Maintenance windows">
           <MaintenanceWindows all={covering} />

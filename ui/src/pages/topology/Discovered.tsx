@@ -36,6 +36,10 @@ function ordered(links: DiscoveredDependency[]) {
 
 /** Returns the YAML that declares the link. A container has its dependencies in a label. */
 function declaration({ client, server }: DiscoveredDependency) {
+  if (client.managed_by === "source:profiles") {
+    const entry = { id: client.resource_id, depends_on: [server.resource_id] };
+    return `# In the entry of its profile\noverrides:\n  - ${JSON.stringify(entry)}`;
+  }
   const isContainer = client.resource_id?.startsWith("container:") && client.managed_by?.startsWith("source:");
   const key = isContainer ? "labels:\n  bellwether.dev/depends-on:" : "depends_on:\n  -";
   return `${key} ${JSON.stringify(server.resource_id)}`;
@@ -69,7 +73,7 @@ export function Discovered({ query }: { query: QueryState<DiscoveredDependencies
     { name: "Client", cell: (link) => <End end={link.client} /> },
     { name: "Server", cell: (link) => <End end={link.server} /> },
     { name: "Address", cell: (link) => link.address },
-    { name: "Connections", cell: (link) => number(link.connections), kind: "number" },
+    { name: "Connections", cell: (link) => link.address && number(link.connections), kind: "number" },
     { name: "Status", cell: (link) => STATUS_LABELS[link.status] },
     { name: "Actions", cell: action },
   ];
@@ -82,7 +86,7 @@ export function Discovered({ query }: { query: QueryState<DiscoveredDependencies
             {warnings.length > 0 && <Warning>This list may be incomplete: {warnings.join("; ")}.</Warning>}
             {total > 0 && (
               <Hint>
-                Dashed lines show TCP connections of the last 15 minutes. They suppress no alerts until you accept them.
+                Dashed lines show recent TCP connections and requests. They suppress no alerts until you accept them.
                 {total > MAX_ROWS &&
                   ` Showing ${MAX_ROWS} of ${number(total)}; select a resource to see its connections.`}
               </Hint>

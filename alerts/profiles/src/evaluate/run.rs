@@ -1,0 +1,403 @@
+//! Runs the queries of one profile, and distributes their results to its resources.
+
+use std::{
+    collections::{BTreeMap, HashMap, HashSet},
+    sync::Arc,
+};
+
+use model::{Metrics, Millis, ResourceId, ResourceSpec, observation::Fault};
+use promql::{Error, Query, QueryLimits, Series};
+
+use super::{
+    Context, Inputs, Round, describe,
+    judge::{Judge, Verdict},
+    label,
+    targets::{Origin, TargetKey, Targets, value, vector, within_jobs},
+    tracked::{Finding, Tracked},
+};
+use crate::{INSTANCE, JOB, plan::Application, profile::Kind, rule::Rule};
+
+/// The resources of one kind: as many as a job has targets, and a tenth of that for a team.
+const MAX_RESOURCES: usize = 20_000;
+const MAX_TEAM_RESOURCES: usize = 2_000;
+/// A rule with this `for` waits for a refresh while it passes, which delays it by less than a fifth.
+const SLOW_RULE: Millis = Millis::from_secs(300);
+
+pub(super) struct Run {
+    application: Arc<Application>,
+    /// The targets that have the product, or had it before they failed.
+    pub(super) recognized: HashSet<TargetKey>,
+    members: Vec<Members>,
+}
+
+/// The resources of one kind.
+pub(super) struct Members {
+    kind: Arc<Kind>,
+    resources: HashMap<ResourceId, Tracked>,
+    /// The ids that the last refresh has left out.
+    skipped: HashSet<ResourceId>,
+    is_full: bool,
+    error: Option<String>,
+}
+
+/// The results of one round by expression, because rules and metrics share them.
+struct Results<'a> {
+    inputs: &'a Inputs<'a>,
+    bounds: QueryLimits,
+    last: HashMap<String, QueryOutcome>,
+}
+
+#[derive(Default)]
+struct QueryOutcome {
+    series: Vec<Series>,
+    /// The finding of a resource for which there is no series.
+    otherwise: Finding,
+}
+
+impl Results<'_> {
+    fn get(&mut self, query: &Query) -> Result<&QueryOutcome, Error> {
+        if !self.last.contains_key(query.text()) {
+            // More would hold several times the memory that one query may use.
+            if self.last.values().map(|one| one.series.len()).sum::<usize>() > 4 * MAX_RESOURCES {
+                self.last.clear();
+            }
+            let mut outcome = QueryOutcome::default();
+            match vector(self.inputs, query, &self.bounds) {
+                Ok(series) => outcome.series = series,
+                Err(error) if error.is_temporary() => return Err(error),
+                Err(error) => outcome.otherwise = Finding::Failed(without_series(&error).into()),
+            }
+            self.last.insert(query.text().to_owned(), outcome);
+        }
+        Ok(&self.last[query.text()])
+    }
+}
+
+/// An error may quote the labels of any team's series.
+fn without_series(error: &Error) -> String {
+    error.to_string().split('{').next().unwrap_or_default().trim().to_owned()
+}
+
+/// Finds the targets that the resources of a profile come from.
+pub(super) struct Origins<'a> {
+    application: &'a Application,
+    targets: &'a Targets,
+    by_job: BTreeMap<&'a str, Origin<'a>>,
+    overall: Option<Origin<'a>>,
+}
+
+impl<'a> Origins<'a> {
+    fn new(
+        application: &'a Application,
+        recognized: &HashSet<TargetKey>,
+        targets: &'a Targets,
+    ) -> Self {
+        let mut by_job = BTreeMap::<&str, Origin<'_>>::new();
+        let has_aggregates = application.profile.kinds.iter().any(|kind| !kind.is_by(INSTANCE));
+        for (key, target) in
+            targets.all.iter().filter(|(_, one)| has_aggregates && one.is_for(application))
+        {
+            let origin = Origin::of(target);
+            by_job.entry(&key.job).and_modify(|all| all.merge(&origin)).or_insert(origin);
+        }
+        let jobs: HashSet<&str> = recognized.iter().map(|key| key.job.as_str()).collect();
+        // After a restart, a dead exporter is not recognized.
+        let takes_all = jobs.is_empty() && !application.is_pushed;
+        let involved = by_job.iter().filter(|(job, _)| takes_all || jobs.contains(**job));
+        let overall = involved.map(|(_, origin)| origin.clone()).reduce(|mut all, other| {
+            all.merge(&other);
+            all
+        });
+        // Pushed series without a target must not get the labels of those with one.
+        let overall = overall.filter(|_| jobs.iter().all(|job| by_job.contains_key(*job)));
+        Self { application, targets, by_job, overall }
+    }
+
+    /// An empty `job` stands for all jobs.
+    pub(super) fn get(&self, kind: &Kind, key: &TargetKey) -> Option<Origin<'a>> {
+        if kind.is_by(INSTANCE) {
+            self.targets.all.get(key).filter(|one| one.is_for(self.application)).map(Origin::of)
+        } else if key.job.is_empty() {
+            self.overall.clone()
+        } else {
+            self.by_job.get(key.job.as_str()).cloned()
+        }
+    }
+}
+
+impl Run {
+    pub(super) fn new(application: &Arc<Application>) -> Self {
+        let members = application.profile.kinds.iter().map(|kind| Members {
+            kind: Arc::clone(kind),
+            resources: HashMap::new(),
+            skipped: HashSet::new(),
+            is_full: false,
+            error: None,
+        });
+        Self {
+            application: Arc::clone(application),
+            recognized: HashSet::new(),
+            members: members.collect(),
+        }
+    }
+
+    pub(super) fn into_resources(self) -> impl Iterator<Item = Tracked> {
+        self.members.into_iter().flat_map(|members| members.resources.into_values())
+    }
+
+    pub(super) fn resources_mut(&mut self) -> impl Iterator<Item = &mut Tracked> {
+        self.members.iter_mut().flat_map(|members| members.resources.values_mut())
+    }
+
+    /// Returns the resources that stand for one target, or for a part of one.
+    pub(super) fn of_targets(&self) -> impl Iterator<Item = &Tracked> {
+        let kinds = self.members.iter().filter(|members| members.kind.is_by(INSTANCE));
+        kinds.flat_map(|members| members.resources.values())
+    }
+
+    /// Returns the kind that would give a resource the id that it has.
+    pub(super) fn members_for(&mut self, spec: &ResourceSpec) -> Option<&mut Members> {
+        let application = &self.application;
+        self.members.iter_mut().find(|members| {
+            let values = members.kind.by.iter().map(|name| label(spec, name));
+            application.id(&members.kind, values).as_ref() == Some(&spec.id)
+        })
+    }
+
+    fn is_idle(&self) -> bool {
+        self.recognized.is_empty() && self.members.iter().all(|one| one.resources.is_empty())
+    }
+
+    pub(super) fn query(&mut self, context: &Context<'_>) -> Result<(), Error> {
+        if self.is_idle() && !context.is_refresh {
+            return Ok(());
+        }
+        let application = &*self.application;
+        let targets = &context.targets;
+        let is_own =
+            |key: &TargetKey| targets.all.get(key).is_some_and(|one| one.is_for(application));
+        let scope = if application.is_pushed {
+            application.scope.clone()
+        } else {
+            let own = targets.all.iter().filter(|(_, one)| one.is_for(application));
+            within_jobs(&application.scope, own.map(|(key, _)| key))
+        };
+        let bounds = targets.bounds(context.inputs, scope);
+        if context.is_refresh {
+            self.recognized.retain(is_own);
+            let found = vector(context.inputs, &application.profile.recognition, &bounds)?;
+            let keys = found.iter().map(|series| TargetKey::of(&series.labels));
+            self.recognized.extend(keys.filter(|key| application.is_pushed || is_own(key)));
+        }
+        if self.is_idle() {
+            return Ok(());
+        }
+        let origins = Origins::new(application, &self.recognized, targets);
+        let mut results = Results { inputs: context.inputs, bounds, last: HashMap::new() };
+        for index in 0..self.members.len() {
+            let (earlier, rest) = self.members.split_at_mut(index);
+            let members = &mut rest[0];
+            let found = results.get(&members.kind.discover)?;
+            let has_new = members.discover(found, earlier, &self.recognized, &origins, context);
+            if !members.resources.is_empty() {
+                members.measure(application, &mut results, context.is_refresh || has_new)?;
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn judge(&mut self, context: &Context<'_>, round: &mut Round) {
+        if self.is_idle() {
+            return;
+        }
+        let application = &*self.application;
+        let origins = Origins::new(application, &self.recognized, &context.targets);
+        let mut judge = Judge { application, context, down: HashMap::new() };
+        for Members { kind, resources, is_full, error, .. } in &mut self.members {
+            resources.retain(|_, tracked| {
+                let origin = origins.get(kind, &TargetKey::of_resource(&tracked.spec));
+                judge.judge(kind, tracked, origin.as_ref()) == Verdict::Retain
+            });
+            let subject =
+                format!("the kind {} of the profile {}", kind.name, application.profile.name);
+            round.not_monitored.extend(error.iter().map(|error| format!("{subject}: {error}")));
+            let count = resources.len();
+            // A resource reports it, so that its team is notified.
+            if *is_full && let Some((_, first)) = resources.iter_mut().min_by_key(|(id, _)| *id) {
+                let reason = format!(
+                    "{subject} has its limit of {count} resources, and further ones are not monitored. Leave some out with `ignore`."
+                );
+                first.faults.push(Fault::new("too-many", reason).warning(Millis(0)));
+            }
+        }
+    }
+}
+
+impl Members {
+    pub(super) fn adopt(&mut self, mut tracked: Tracked) {
+        tracked.findings = vec![Finding::Absent; self.kind.rules.len()];
+        self.resources.entry(tracked.spec.id.clone()).or_insert(tracked);
+    }
+
+    /// Applies the result of `discover`. Returns true if a resource has appeared or returned.
+    fn discover(
+        &mut self,
+        found: &QueryOutcome,
+        earlier: &[Self],
+        recognized: &HashSet<TargetKey>,
+        origins: &Origins<'_>,
+        context: &Context<'_>,
+    ) -> bool {
+        let application = origins.application;
+        if context.is_refresh {
+            self.skipped.clear();
+            self.is_full = false;
+            self.error = None;
+        }
+        if let Finding::Failed(reason) = &found.otherwise {
+            self.error = Some(format!("`discover` fails: {reason}"));
+        }
+        let mut present = HashSet::with_capacity(self.resources.len());
+        for series in &found.series {
+            let Some(id) = application.id_of(&self.kind, &series.labels) else {
+                self.error =
+                    Some("`discover` returns series without the labels of `by`".to_owned());
+                continue;
+            };
+            let is_known = self.resources.contains_key(&id);
+            if !present.insert(id.clone())
+                || is_known && !context.is_refresh
+                || self.skipped.contains(&id)
+            {
+                continue;
+            }
+            let mut key = TargetKey::of(&series.labels);
+            if !self.kind.is_by(JOB) {
+                key.job.clear();
+            }
+            let origin = origins.get(&self.kind, &key);
+            let has_product = is_known || !self.kind.is_by(INSTANCE) || recognized.contains(&key);
+            if has_product && (origin.is_some() || application.is_pushed) {
+                let mut spec = describe::declare(
+                    application,
+                    &self.kind,
+                    id,
+                    series,
+                    origin.as_ref(),
+                    context.inputs,
+                );
+                let parents = self
+                    .kind
+                    .parents
+                    .iter()
+                    .filter_map(|kind| application.id_of(kind, &series.labels));
+                let exists =
+                    |id: &ResourceId| earlier.iter().any(|one| one.resources.contains_key(id));
+                spec.depends_on.extend(parents.filter(exists));
+                self.declare(application, spec, context.inputs);
+            }
+        }
+        let mut has_new = false;
+        let mut vanished = Vec::new();
+        for (id, tracked) in &mut self.resources {
+            if present.contains(id) {
+                has_new |= !matches!(tracked.presence, Finding::Passed)
+                    || tracked.unreported_since.is_some();
+                tracked.presence = Finding::Passed;
+            } else {
+                tracked.presence = found.otherwise.clone();
+                vanished.extend(context.is_refresh.then(|| (*tracked.spec).clone()));
+            }
+        }
+        // Overrides also apply to these, so that `ignore` removes them.
+        for spec in vanished {
+            self.declare(application, spec, context.inputs);
+        }
+        has_new
+    }
+
+    fn declare(&mut self, application: &Application, mut spec: ResourceSpec, inputs: &Inputs<'_>) {
+        let scope = &application.scope;
+        let is_in_scope = scope.selector().matches(&spec.labels);
+        if !is_in_scope {
+            self.error = Some(format!("`discover` returns series without the labels of {scope}"));
+        }
+        let tuning = describe::adjust(application, &self.kind, &mut spec, inputs);
+        let Some(tuning) = tuning.filter(|_| is_in_scope) else {
+            self.resources.remove(&spec.id);
+            self.skipped.insert(spec.id);
+            return;
+        };
+        let max = if scope.is_all() { MAX_RESOURCES } else { MAX_TEAM_RESOURCES };
+        if let Some(tracked) = self.resources.get_mut(&spec.id) {
+            tracked.tuning = tuning;
+            if *tracked.spec != spec {
+                tracked.spec = Arc::new(spec);
+            }
+        } else if self.resources.len() < max {
+            self.adopt(Tracked { tuning, ..Tracked::new(Arc::new(spec), Some(inputs.at)) });
+        } else {
+            self.is_full = true;
+            self.skipped.insert(spec.id);
+        }
+    }
+
+    /// Runs the rules that are due, and on a refresh the queries of the metrics.
+    fn measure(
+        &mut self,
+        application: &Application,
+        results: &mut Results<'_>,
+        is_refresh: bool,
+    ) -> Result<(), Error> {
+        let Self { kind, resources, error, .. } = self;
+        for (index, rule) in kind.rules.iter().enumerate() {
+            if !is_refresh
+                && resources.values().all(|one| can_wait(rule, &one.findings[index], one))
+            {
+                continue;
+            }
+            let found = results.get(&rule.query)?;
+            for tracked in resources.values_mut() {
+                tracked.findings[index] = found.otherwise.clone();
+            }
+            for series in &found.series {
+                let Some(id) = application.id_of(kind, &series.labels) else {
+                    *error = Some(format!("the rule {} drops the labels of `by`", rule.name));
+                    continue;
+                };
+                if let Some(tracked) = resources.get_mut(&id) {
+                    tracked.findings[index].add(series, rule, &tracked.tuning);
+                }
+            }
+        }
+        if !is_refresh {
+            return Ok(());
+        }
+        for tracked in resources.values_mut() {
+            tracked.metrics = Metrics::default();
+        }
+        for (name, query) in &kind.metrics {
+            let found = results.get(query)?;
+            if let Finding::Failed(reason) = &found.otherwise {
+                *error = Some(format!("the metric {name} fails: {reason}"));
+            }
+            for series in &found.series {
+                let id = application.id_of(kind, &series.labels);
+                if let Some(tracked) = id.and_then(|id| resources.get_mut(&id)) {
+                    tracked.measure(name, value(series));
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Returns true if a resource does not need a rule before the next refresh.
+fn can_wait(rule: &Rule, finding: &Finding, tracked: &Tracked) -> bool {
+    let is_settled = match finding {
+        Finding::Passed => true,
+        Finding::Absent => rule.is_optional && tracked.gap.is_none(),
+        Finding::Failed(_) | Finding::Breached(_) => false,
+    };
+    rule.pending_for >= SLOW_RULE && (is_settled || !matches!(tracked.presence, Finding::Passed))
+}

@@ -1,0 +1,205 @@
+//! The targets of a plan, and whether their scrapes succeed.
+//!
+//! Invariant: only service discovery removes a target. One without a recent `up` is failing.
+
+use std::{
+    collections::{BTreeMap, BTreeSet, HashMap},
+    sync::LazyLock,
+};
+
+use model::{
+    Millis, ResourceId, ResourceSpec,
+    selector::{Requirement, Selector},
+};
+use promql::{Error, Query, QueryLimits, Series, Steps};
+use series::{Labels, NAME, Scope};
+
+use super::{Inputs, SETTLE_SCRAPES, ScrapeTarget, label};
+use crate::{INSTANCE, JOB, Plan, plan::Application};
+
+/// Covers an election, and the way of a sample from an agent.
+const SCRAPE_DELAY: Millis = Millis::from_secs(15);
+
+static UP: LazyLock<Query> = LazyLock::new(|| Query::parse("up").expect("it is valid"));
+static SCRAPED_AT: LazyLock<Query> =
+    LazyLock::new(|| Query::parse("timestamp(up)").expect("it is valid"));
+
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(super) struct TargetKey {
+    pub(super) job: String,
+    pub(super) instance: String,
+}
+
+impl TargetKey {
+    pub(super) fn of(labels: &Labels) -> Self {
+        Self { job: labels.get(JOB).to_owned(), instance: labels.get(INSTANCE).to_owned() }
+    }
+
+    pub(super) fn of_resource(spec: &ResourceSpec) -> Self {
+        Self { job: label(spec, JOB).to_owned(), instance: label(spec, INSTANCE).to_owned() }
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum ScrapeState {
+    Up,
+    Down,
+    NotScraped,
+}
+
+#[derive(Debug)]
+pub(super) struct Target {
+    /// The name of its job; `None` if another server scrapes it, or the job has no `profile`.
+    pub(super) job: Option<String>,
+    pub(super) labels: Labels,
+    pub(super) interval: Millis,
+    pub(super) parents: Vec<ResourceId>,
+    pub(super) state: ScrapeState,
+}
+
+impl Target {
+    pub(super) fn is_for(&self, application: &Application) -> bool {
+        application.is_pushed || self.job.as_ref().is_some_and(|job| application.jobs.contains(job))
+    }
+}
+
+/// The targets that a resource comes from: one, those of a job, or those of several jobs.
+#[derive(Debug, Clone)]
+pub(super) struct Origin<'a> {
+    /// The labels that all have.
+    pub(super) labels: Labels,
+    /// The parents that all have.
+    pub(super) parents: &'a [ResourceId],
+    pub(super) interval: Millis,
+    pub(super) failing: Option<&'a Target>,
+    pub(super) has_working: bool,
+}
+
+impl<'a> Origin<'a> {
+    pub(super) fn of(target: &'a Target) -> Self {
+        Self {
+            labels: target.labels.clone(),
+            parents: &target.parents,
+            interval: target.interval,
+            failing: (target.state != ScrapeState::Up).then_some(target),
+            has_working: target.state == ScrapeState::Up,
+        }
+    }
+
+    pub(super) fn merge(&mut self, other: &Self) {
+        self.labels = self.labels.filter(|name| self.labels.get(name) == other.labels.get(name));
+        self.interval = self.interval.max(other.interval);
+        self.failing = self.failing.or(other.failing);
+        self.has_working |= other.has_working;
+        if self.parents != other.parents {
+            self.parents = &[];
+        }
+    }
+}
+
+pub(super) struct Targets {
+    pub(super) all: BTreeMap<TargetKey, Target>,
+    /// The values of the label `job` that the plan's own targets have.
+    pub(super) job_labels: BTreeSet<String>,
+    is_complete: bool,
+}
+
+impl Targets {
+    pub(super) fn declared(plan: &Plan, inputs: &Inputs<'_>) -> Self {
+        let mut all = BTreeMap::new();
+        for ScrapeTarget { job, labels, interval, parents } in inputs.targets {
+            if plan.jobs.contains_key(job) && plan.scope.includes(|name| labels.get(name)) {
+                all.entry(TargetKey::of(labels)).or_insert_with(|| Target {
+                    job: Some(job.clone()),
+                    labels: labels.clone(),
+                    interval: *interval,
+                    parents: parents.clone(),
+                    state: ScrapeState::NotScraped,
+                });
+            }
+        }
+        Self {
+            job_labels: all.keys().map(|key| key.job.clone()).collect(),
+            is_complete: plan.jobs.keys().all(|job| (inputs.has_discovered)(job)),
+            all,
+        }
+    }
+
+    /// Adds the targets that are known only by their `up`, if a profile applies to all series.
+    pub(super) fn add_pushed(&mut self, plan: &Plan, inputs: &Inputs<'_>) -> Result<(), Error> {
+        if !plan.applications.iter().any(|application| application.is_pushed) {
+            return Ok(());
+        }
+        for series in vector(inputs, &UP, &self.bounds(inputs, plan.scope.clone()))? {
+            self.all.entry(TargetKey::of(&series.labels)).or_insert_with(|| Target {
+                job: None,
+                labels: series.labels.filter(|name| name != NAME),
+                interval: inputs.push_interval,
+                parents: Vec::new(),
+                state: ScrapeState::NotScraped,
+            });
+        }
+        Ok(())
+    }
+
+    pub(super) fn read_states(&mut self, plan: &Plan, inputs: &Inputs<'_>) -> Result<(), Error> {
+        if self.all.is_empty() {
+            return Ok(());
+        }
+        let bounds = self.bounds(inputs, within_jobs(&plan.scope, self.all.keys()));
+        let times = vector(inputs, &SCRAPED_AT, &bounds)?;
+        let times: HashMap<_, _> = times.iter().map(|one| (&one.labels, value(one))).collect();
+        for series in vector(inputs, &UP, &bounds)? {
+            let labels = series.labels.filter(|name| name != NAME);
+            let Some(target) = self.all.get_mut(&TargetKey::of(&labels)) else { continue };
+            let oldest = inputs.at.minus(target.interval.times(SETTLE_SCRAPES)).minus(SCRAPE_DELAY);
+            let is_recent =
+                times.get(&labels).is_some_and(|seconds| seconds * 1e3 >= oldest.0 as f64);
+            // Several paths of one exporter are one target here, which is down if any is.
+            if is_recent && target.state != ScrapeState::Down {
+                target.state =
+                    if value(&series) > 0.0 { ScrapeState::Up } else { ScrapeState::Down };
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns limits with which queries also find the samples of rarely scraped targets.
+    pub(super) fn bounds(&self, inputs: &Inputs<'_>, scope: Scope) -> QueryLimits {
+        let slowest = self.all.values().map(|target| target.interval).max().unwrap_or_default();
+        let lookback = inputs.bounds.lookback.max(slowest.times(2).0.cast_signed());
+        QueryLimits { scope, lookback, ..inputs.bounds.clone() }
+    }
+
+    /// Returns false if targets with this label `job` may be missing because a discovery has failed.
+    pub(super) fn knows_job(&self, job: &str) -> bool {
+        self.is_complete || self.job_labels.contains(job)
+    }
+
+    pub(super) fn median_interval(&self) -> Option<Millis> {
+        let own = self.all.values().filter(|target| target.job.is_some());
+        let mut all: Vec<_> = own.map(|target| target.interval).collect();
+        all.sort_unstable();
+        all.get(all.len().checked_sub(1)? / 2).copied()
+    }
+}
+
+/// Narrows a scope to the jobs of these targets.
+pub(super) fn within_jobs<'a>(scope: &Scope, keys: impl Iterator<Item = &'a TargetKey>) -> Scope {
+    let jobs: BTreeSet<_> = keys.map(|key| &key.job).collect();
+    let requirement = Requirement::In(JOB.to_owned(), jobs.into_iter().cloned().collect());
+    Scope::new(&Selector::from(requirement).and(scope.selector()))
+}
+
+pub(super) fn vector(
+    inputs: &Inputs<'_>,
+    query: &Query,
+    bounds: &QueryLimits,
+) -> Result<Vec<Series>, Error> {
+    Ok(inputs.store.evaluate(query, Steps::at(inputs.at.0), bounds)?.value.into_series())
+}
+
+/// Returns the value of an instant series. A native histogram has none.
+pub(super) fn value(series: &Series) -> f64 {
+    series.samples.values.first().copied().unwrap_or(f64::NAN)
+}

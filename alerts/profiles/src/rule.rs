@@ -1,0 +1,209 @@
+//! A health rule: a query that returns a value, and the limits that it is compared with.
+//!
+//! The comparison is not part of the query. So an empty result means that a series is gone, and each resource can have
+//! its own limits without a query of its own.
+
+use std::collections::BTreeMap;
+
+use alerts::{parse_duration, rules, template::Template};
+use model::{
+    HealthStatus, Millis,
+    decode::{Fields, boolean, nearest, number, text, word},
+    outcome::MAX_REASON,
+};
+use promql::Query;
+use serde_json::Value;
+
+/// Leaves room for a profile's name and a kind in an id.
+const MAX_NAME: usize = 40;
+/// As many as a resource has thresholds.
+const MAX_LIMITS: usize = model::spec::MAX_THRESHOLDS;
+
+/// Numbers that rules refer to by name.
+pub(crate) type Limits = BTreeMap<String, f64>;
+
+#[derive(Debug)]
+pub(crate) struct Rule {
+    pub(crate) name: String,
+    pub(crate) query: Query,
+    /// The most severe is first.
+    pub(crate) conditions: Vec<Condition>,
+    pub(crate) pending_for: Millis,
+    pub(crate) is_optional: bool,
+    pub(crate) reason: Template,
+    pub(crate) remedy: Option<String>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Condition {
+    pub(crate) status: HealthStatus,
+    /// The name of its fault. Each condition has its own, so that each must hold for the whole `for`.
+    pub(crate) fault: String,
+    comparison: Comparison,
+}
+
+#[derive(Debug)]
+struct Comparison {
+    operator: Operator,
+    /// The name under which users override `default`.
+    limit: Option<String>,
+    default: f64,
+}
+
+#[derive(Debug, Clone, Copy)]
+enum Operator {
+    AtLeast,
+    AtMost,
+    Equal,
+    NotEqual,
+    Above,
+    Below,
+}
+
+impl Rule {
+    pub(crate) fn decode(
+        fields: &mut Fields<'_>,
+        metrics: &BTreeMap<String, Query>,
+        limits: &Limits,
+    ) -> Option<Self> {
+        let name = fields.required("name", name).unwrap_or_default();
+        if fields.raw("expr").is_some() == fields.raw("metric").is_some() {
+            fields.problem("expr", "a rule needs either `expr` or `metric`");
+        }
+        let expr = fields.optional("expr", query);
+        let metric =
+            fields.optional("metric", |value| named(metrics, "metric", &word(value)?).cloned());
+        if fields.raw("critical").is_none() && fields.raw("warning").is_none() {
+            fields.problem("warning", "a rule needs `warning` or `critical`, such as \"> 90\"");
+        }
+        let mut conditions = Vec::new();
+        for (key, status) in
+            [("critical", HealthStatus::Critical), ("warning", HealthStatus::Warning)]
+        {
+            if let Some(comparison) =
+                fields.optional(key, |value| Comparison::decode(value, limits))
+            {
+                conditions.push(Condition { status, fault: format!("{name}:{key}"), comparison });
+            }
+        }
+        let reason = fields.required("reason", template);
+        Some(Self {
+            name,
+            conditions,
+            pending_for: fields.optional("for", parse_duration).unwrap_or_default(),
+            is_optional: fields.optional("optional", boolean).unwrap_or_default(),
+            remedy: fields
+                .optional("remedy", |value| text(MAX_REASON)(&word(value)?.trim().into())),
+            query: expr.or(metric)?,
+            reason: reason?,
+        })
+    }
+
+    /// Returns the names of the metrics that it reads.
+    pub(crate) fn reads(&self) -> Vec<String> {
+        let matchers = self.query.selectors().into_iter().flatten();
+        matchers.filter(|one| one.name == series::NAME).map(|one| one.value).collect()
+    }
+}
+
+impl Condition {
+    /// Returns the distance of a value from the limit, if the condition holds.
+    pub(crate) fn excess(&self, value: f64, overridden: &Limits) -> Option<f64> {
+        let Comparison { operator, limit, default } = &self.comparison;
+        let limit = *limit.as_ref().and_then(|name| overridden.get(name)).unwrap_or(default);
+        let order = value.partial_cmp(&limit)?;
+        let holds = match operator {
+            Operator::AtLeast => order.is_ge(),
+            Operator::AtMost => order.is_le(),
+            Operator::Equal => order.is_eq(),
+            Operator::NotEqual => order.is_ne(),
+            Operator::Above => order.is_gt(),
+            Operator::Below => order.is_lt(),
+        };
+        holds.then_some((value - limit).abs())
+    }
+}
+
+impl Comparison {
+    fn decode(value: &Value, limits: &Limits) -> Result<Self, String> {
+        const EXPECTED: &str =
+            "expected one of > >= < <= == != and a number or $limit, such as \"> 90\"";
+        const OPERATORS: [(&str, Operator); 6] = [
+            (">=", Operator::AtLeast),
+            ("<=", Operator::AtMost),
+            ("==", Operator::Equal),
+            ("!=", Operator::NotEqual),
+            (">", Operator::Above),
+            ("<", Operator::Below),
+        ];
+        let written = value.as_str().ok_or(EXPECTED)?.trim();
+        let (operator, operand) = OPERATORS
+            .into_iter()
+            .find_map(|(sign, operator)| Some((operator, written.strip_prefix(sign)?.trim())))
+            .ok_or(EXPECTED)?;
+        let limit = operand.strip_prefix('$');
+        let default = match limit {
+            Some(name) => *named(limits, "limit", name)?,
+            None => operand.parse::<f64>().ok().filter(|one| one.is_finite()).ok_or(EXPECTED)?,
+        };
+        Ok(Self { operator, limit: limit.map(str::to_owned), default })
+    }
+}
+
+/// Looks up a name, and suggests a similar one if it is unknown.
+pub(crate) fn named<'a, T>(
+    all: &'a BTreeMap<String, T>,
+    noun: &str,
+    name: &str,
+) -> Result<&'a T, String> {
+    all.get(name).ok_or_else(|| unknown(noun, name, all.keys()))
+}
+
+pub(crate) fn unknown<'a>(
+    noun: &str,
+    name: &str,
+    known: impl Iterator<Item = &'a String>,
+) -> String {
+    let known: Vec<_> = known.map(String::as_str).collect();
+    format!("there is no {noun} `{name:.60}`{}", nearest(name, &known))
+}
+
+pub(crate) fn name(value: &Value) -> Result<String, String> {
+    let name = text(MAX_NAME)(value)?;
+    let is_valid = name.chars().all(|one| matches!(one, 'a'..='z' | '0'..='9' | '_' | '-'));
+    if is_valid { Ok(name) } else { Err("expected only a-z, 0-9, _ and -".to_owned()) }
+}
+
+pub(crate) fn query(value: &Value) -> Result<Query, String> {
+    let expr = word(value)?;
+    let query = rules::with_stack(|| Query::parse(&expr)).map_err(|error| error.to_string())?;
+    if query.is_scalar() || !query.is_instant() {
+        return Err("expected a query that returns an instant vector".to_owned());
+    }
+    Ok(query)
+}
+
+pub(crate) fn template(value: &Value) -> Result<Template, String> {
+    rules::compile_template(word(value)?.trim())
+}
+
+pub(crate) fn limits(fields: &mut Fields<'_>) -> Limits {
+    map(fields, "limits", MAX_LIMITS, number)
+}
+
+/// Decodes a mapping whose keys the user chooses.
+pub(crate) fn map<T>(
+    fields: &mut Fields<'_>,
+    key: &'static str,
+    max: usize,
+    decode: impl Fn(&Value) -> Result<T, String>,
+) -> BTreeMap<String, T> {
+    let mut all = BTreeMap::new();
+    for (_, name, value) in fields.entries(key, max) {
+        match text(model::metrics::MAX_NAME)(&name.into()).and_then(|_| decode(value)) {
+            Ok(decoded) => all.extend([(name.to_owned(), decoded)]),
+            Err(reason) => fields.problem(key, format!("{name:.60}: {reason}")),
+        }
+    }
+    all
+}
