@@ -2,13 +2,15 @@
 
 mod evaluate;
 mod kubernetes;
+mod logs;
 mod notation;
 mod scoped;
 mod unit;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-pub use evaluate::{Evaluation, RuleContext, WrittenSeries};
+pub use evaluate::{Evaluation, RuleContext, WrittenSeries, render_template};
+use logquery::Source;
 use model::{
     Millis,
     decode::{Fields, integer, word},
@@ -44,6 +46,8 @@ pub struct Group {
     pub query_offset: Option<Millis>,
     /// The series that its rules read, and the series and alerts that they may create.
     pub scope: Scope,
+    /// The log store that its rules query, unless they are in PromQL.
+    pub logs: Option<Source>,
     /// The rules.
     pub rules: Vec<Rule>,
 }
@@ -68,8 +72,8 @@ pub struct Rule {
     pub labels: Labels,
     /// Annotations, with templates unexpanded.
     pub annotations: Labels,
-    /// The parsed query.
-    pub query: Query,
+    /// The parsed query, unless it is for a log store.
+    pub query: Option<Query>,
     /// The metrics that the query selects; an empty name for a selector without one.
     reads: BTreeSet<String>,
     templates: [Vec<(String, Template)>; 2],
@@ -102,6 +106,15 @@ pub fn decode(root: &mut Fields<'_>, file: &str) -> Vec<Group> {
 /// Reads the groups in the list `key`, which also takes the place of their file's name.
 pub fn decode_list(section: &mut Fields<'_>, key: &'static str) -> Vec<Group> {
     Reader::new(key).groups(section, key)
+}
+
+/// Compiles a template that has the variables of an annotation.
+///
+/// # Errors
+///
+/// The template is invalid.
+pub fn compile_template(text: &str) -> Result<Template, String> {
+    Reader::new("").template(text)
 }
 
 /// The state of reading one file.
@@ -139,9 +152,11 @@ impl<'a> Reader<'a> {
         fields.raw("partial_response_strategy");
         let shared = fields.optional("labels", decode_labels).unwrap_or_default();
         let scope = fields.optional("scope", Scope::of_value).unwrap_or_default();
+        let logs = logs::source(fields);
+        let read_query = |value: &serde_json::Value| rule_query(value, logs.as_ref(), &scope);
         let rules = if self.may_inherit(fields, &name, &shared) {
             fields.each("rules", MAX_ENTRIES, |rule| {
-                let decoded = Rule::decode(rule, &name, &shared, self)?;
+                let decoded = Rule::decode(rule, &name, &shared, read_query, self)?;
                 Some(Rule { limit, ..decoded }.within(&scope, rule))
             })
         } else {
@@ -152,14 +167,11 @@ impl<'a> Reader<'a> {
         if let Some(interval) = interval.filter(|_| !scope.is_all()) {
             scoped::check_interval(fields, interval);
         }
-        Group {
-            name,
-            scope,
-            file: self.file.to_owned(),
-            interval,
-            query_offset: fields.optional("query_offset", parse_duration),
-            rules,
+        let mut query_offset = fields.optional("query_offset", parse_duration);
+        if logs.is_some() {
+            query_offset = Some(logs::delay(fields, query_offset));
         }
+        Group { name, logs, scope, file: self.file.to_owned(), interval, query_offset, rules }
     }
 
     /// Bounds the product of a group's rules and labels, which is quadratic in the size of the file.
@@ -222,6 +234,19 @@ fn name(value: &serde_json::Value) -> Result<String, String> {
         .and_then(|name| if name.is_empty() { Err("it is empty".to_owned()) } else { Ok(name) })
 }
 
+fn rule_query(
+    value: &serde_json::Value,
+    logs: Option<&Source>,
+    scope: &Scope,
+) -> Result<(String, Option<Query>), String> {
+    let Some(Source { dialect, .. }) = logs else {
+        return query(value).map(|(expr, query)| (expr, Some(query)));
+    };
+    let expr = word(value)?;
+    dialect.check_rule(&expr, !scope.is_all()).map_err(|reason| reason.to_string())?;
+    Ok((expr, None))
+}
+
 fn query(value: &serde_json::Value) -> Result<(String, Query), String> {
     let expr = word(value)?;
     let query = with_stack(|| Query::parse(&expr)).map_err(|reason| reason.to_string())?;
@@ -237,6 +262,7 @@ impl Rule {
         fields: &mut Fields<'_>,
         group: &str,
         shared: &Labels,
+        read_query: impl Fn(&serde_json::Value) -> Result<(String, Option<Query>), String>,
         reader: &mut Reader<'_>,
     ) -> Option<Self> {
         // The short form has `name`, `query`, `duration` and `severity`.
@@ -246,7 +272,7 @@ impl Rule {
         let (record, alert, expr) = (
             fields.optional("record", name),
             fields.optional(alert, name),
-            fields.required(expr, query),
+            fields.required(expr, read_query),
         );
         let mut labels = shared.clone();
         labels.extend(
@@ -292,7 +318,7 @@ impl Rule {
                 .map(|one| one.value)
                 .unwrap_or_default()
         };
-        let reads = query.selectors().into_iter().map(named).collect();
+        let reads = query.iter().flat_map(Query::selectors).map(named).collect();
         let origin = format!("rule/{group}/{name}/{}", Fingerprint::of(&labels));
         Some(Self {
             name,
@@ -309,6 +335,12 @@ impl Rule {
             limit: usize::MAX,
             scope: Scope::ALL,
         })
+    }
+
+    /// True for an alerting rule that fires if series are missing.
+    #[must_use]
+    pub fn alerts_on_absence(&self) -> bool {
+        self.is_alert && self.query.as_ref().is_some_and(Query::detects_absence)
     }
 
     /// True if this rule may read the output of `earlier`, which must then be stored first.

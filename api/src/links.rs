@@ -29,7 +29,7 @@ pub(crate) fn routes(routes: &mut Routes) {
     routes.add(Standard, GET_RESOURCE, routes!(list_resource_links));
 }
 
-const DEFAULT_RANGE: Millis = Millis::from_secs(3_600);
+pub(crate) const DEFAULT_RANGE: Millis = Millis::from_secs(3_600);
 /// The cause of an incident precedes its first alert, often by the `for` of a rule.
 const BEFORE_INCIDENT: Millis = Millis::from_secs(15 * 60);
 const AFTER_INCIDENT: Millis = Millis::from_secs(5 * 60);
@@ -82,10 +82,33 @@ pub(crate) async fn list_resource_links(
     Ok((stamp, Json(api.hooks().links.render(&values))).into_response())
 }
 
-/// Returns the links of an incident, with the values of its first alert and of that alert's resource, if any.
 pub(crate) fn of_incident(api: &ApiState, incident: &Incident) -> Vec<LinkView> {
-    let Some(alert) = incident.alerts.first() else { return Vec::new() };
-    let id = alert.labels.get("resource_id").map_or("", String::as_str);
+    let description = describe_incident(api, incident);
+    api.hooks().links.render(&incident_values(api, incident, &description))
+}
+
+pub(crate) fn incident_values<'a>(
+    api: &ApiState,
+    incident: &'a Incident,
+    description: &'a Description,
+) -> Values<'a> {
+    let from = incident.started.minus(BEFORE_INCIDENT);
+    Values { id: resource_id(incident), description, from, to: incident_end(api, incident) }
+}
+
+pub(crate) fn incident_end(api: &ApiState, incident: &Incident) -> WallTime {
+    incident.ended.map_or_else(|| api.shards().now(), |end| end.wall.plus(AFTER_INCIDENT))
+}
+
+fn resource_id(incident: &Incident) -> &str {
+    let id = incident.alerts.first().and_then(|alert| alert.labels.get("resource_id"));
+    id.map_or("", String::as_str)
+}
+
+/// Returns the values of an incident's first alert, and of that alert's resource, if any.
+pub(crate) fn describe_incident(api: &ApiState, incident: &Incident) -> Description {
+    let Some(alert) = incident.alerts.first() else { return Description::default() };
+    let id = resource_id(incident);
     let resource = id.parse().ok().and_then(|id| api.shards().local_resource(&id));
     // Anyone who can post an alert chooses its `resource_id`.
     let resource = resource.filter(|one| api.caller().scope().includes(&one.spec.labels));
@@ -93,13 +116,10 @@ pub(crate) fn of_incident(api: &ApiState, incident: &Incident) -> Vec<LinkView> 
     let of_alert =
         alert.labels.iter().map(|(key, value)| (key.as_str(), Box::<str>::from(&**value)));
     let of_resource = spec.into_iter().flat_map(|spec| spec.labels.iter());
-    let description = Description {
+    Description {
         name: spec.map(|spec| spec.name.clone()).unwrap_or_default(),
         namespace: spec.and_then(|spec| spec.namespace.clone()),
         cluster_id: spec.and_then(|spec| spec.cluster_id.clone()),
         labels: of_alert.chain(of_resource.map(|(key, value)| (key, value.clone()))).collect(),
-    };
-    let from = incident.started.minus(BEFORE_INCIDENT);
-    let to = incident.ended.map_or_else(|| api.shards().now(), |end| end.wall.plus(AFTER_INCIDENT));
-    api.hooks().links.render(&Values { id, description: &description, from, to })
+    }
 }

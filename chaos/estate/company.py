@@ -29,6 +29,8 @@ class Fault:
     page: Page | None
     inject: Step
     repair: Step
+    # A root cause suppresses only for its own receivers, so another team that depends on it gets a page too.
+    dependent_page: Page | None = None
 
 
 class Company:
@@ -66,6 +68,10 @@ class Company:
 
     def source(self, team: str, **keys: object) -> None:
         self.config["sources"].append({"labels": {"team": team}, **keys})
+
+    def scrape(self, **keys: object) -> None:
+        jobs = self.config.setdefault("history", {}).setdefault("scrape_configs", [])
+        jobs.append({"scrape_interval": "5s", **keys})
 
     def route(self, team: str, matcher: str) -> None:
         """Routes the objects of Kubernetes or a cloud, which do not have the labels of their source."""

@@ -1,4 +1,4 @@
-"""Injects faults, and checks that each causes exactly one page that names its cause, and one recovery."""
+"""Injects faults, and checks that each causes exactly one page for each affected team, and one recovery."""
 
 import contextlib
 import math
@@ -16,7 +16,7 @@ ROUNDS = [
     "failover+rollout+certificate",
     "branch+disk+missed-job+instance",
     "site+redis+container+payments/leader+hang",
-    "node+lag+failed-job+region",
+    "node+lag+failed-job+region+deployment",
     "uplink+host+redis-full",
     "deploy+drain+release+stop-container+stop-instance+restart",
     "firmware",
@@ -75,15 +75,24 @@ class Drill:
         fault = self.company.faults[name]
         log(f"{time.strftime('%T')} {fault.title}")
         self.outages.append(outage := Outage(name, fault.page, time.time()))
+        if fault.dependent_page:
+            self.outages.append(Outage(name, fault.dependent_page, outage.start))
         fault.inject()
         return outage
 
     def repair(self, outage: Outage) -> None:
         log(f"{time.strftime('%T')} Repairing {outage.name}")
-        outage.repaired = time.time()
+        for one in self.with_dependents([outage]):
+            one.repaired = time.time()
         self.company.faults[outage.name].repair()
 
+    def with_dependents(self, outages: list[Outage]) -> list[Outage]:
+        injections = {(outage.name, outage.start) for outage in outages}
+        return [outage for outage in self.outages if (outage.name, outage.start) in injections]
+
     def wait_for_messages(self, outages: list[Outage]) -> None:
+        outages = self.with_dependents(outages)
+
         def have_arrived() -> bool:
             assign(self.company.chat.messages, self.outages)
             return all(

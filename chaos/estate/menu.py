@@ -12,7 +12,10 @@ from .system import EstateError, log
 
 
 def show(company: Company, active: set[str]) -> None:
-    for heading, planned in [("Faults, which page once:", False), ("Planned work, which does not page:", True)]:
+    for heading, planned in [
+        ("Faults, which page each affected team once:", False),
+        ("Planned work, which does not page:", True),
+    ]:
         log(f"\n{heading}")
         for name, fault in company.faults.items():
             if (fault.page is None) == planned:

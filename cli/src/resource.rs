@@ -9,10 +9,11 @@ use serde_json::json;
 use crate::{
     add::{self, AddArgs},
     args::{GetArgs, selector},
-    client::Client,
+    client::{Client, RESOURCES},
     describe,
     error::{CliError, Verdict},
     get,
+    logs::{self, LogsArgs},
     maintenance::pause,
     objects::{
         self, ApplyArgs, NameArgs, RESOURCE,
@@ -59,6 +60,16 @@ pub enum ResourceCommand {
     Clone(CloneArgs),
     /// Set or remove labels of resources
     Label(bulk::LabelArgs),
+    /// Show a resource's lines from the log stores, by default of the last hour
+    #[command(after_help = "Example:\n  bellwether resource logs shop --since 15m")]
+    Logs {
+        /// ID or name of the resource
+        #[arg(value_name = "ID")]
+        name: String,
+        /// The lines to show.
+        #[command(flatten)]
+        lines: LogsArgs,
+    },
     /// The verbs that also work without the noun.
     #[command(flatten)]
     Shortcut(ResourceShortcut),
@@ -127,6 +138,10 @@ pub async fn run(
         ResourceCommand::Apply(args) => objects::apply(&RESOURCE, args, client, output).await,
         ResourceCommand::Clone(args) => clone(args, client, output).await,
         ResourceCommand::Label(args) => bulk::label(args, client, output).await,
+        ResourceCommand::Logs { name, lines } => {
+            let id = short_names::id_of(name, client).await?;
+            logs::run(&RESOURCES, id.as_str(), lines, client, output).await
+        }
         ResourceCommand::Shortcut(shortcut) => match shortcut {
             ResourceShortcut::Describe { id } => {
                 let id = short_names::id_of(id.as_str(), client).await?;

@@ -10,7 +10,7 @@ use url::Url;
 
 use crate::{
     Context, Document, InvalidConfig,
-    links::{Template, Values},
+    links::{QueryTemplate, Template, Values},
     yaml::{to_yaml, yaml_value},
 };
 
@@ -99,6 +99,8 @@ pub fn pasted_target(bytes: &[u8], kinds: Kinds) {
 pub fn link_template(bytes: &[u8]) {
     let text = String::from_utf8_lossy(bytes);
     let (template, value) = text.split_once('\n').unwrap_or((&text, "a"));
+    // A log query has the same placeholders. An error is a valid result.
+    let _ = template.parse::<QueryTemplate>();
     let Ok(template) = template.parse::<Template>() else { return };
     let structure = |value: &str| {
         let (name, some) = (value.to_owned(), Some(value.to_owned()));

@@ -4,6 +4,7 @@
 
 mod escape;
 mod placeholder;
+mod query;
 mod template;
 
 use model::{
@@ -14,6 +15,7 @@ use model::{
     selector::{MAX_SELECTOR, Selector},
 };
 
+pub use query::QueryTemplate;
 pub use template::Template;
 
 const LINK_KEYS: &[Key] = &[

@@ -1,6 +1,6 @@
 //! Tests of link templates. Each URL is decoded layer by layer, as the system that it leads to would.
 
-use bellwether_config::links::{Template, Values};
+use bellwether_config::links::{QueryTemplate, Template, Values};
 use model::{WallTime, event::Description};
 use percent_encoding::percent_decode_str;
 use serde_json::Value;
@@ -152,4 +152,18 @@ fn invalid_templates_are_explained() {
 #[test]
 fn no_value_changes_the_structure_of_a_link() {
     mutate::short("link_template", 2_000, bellwether_config::fuzzing::link_template);
+}
+
+#[test]
+fn a_value_stays_inside_the_string_of_a_log_query() {
+    let description = Description::default();
+    let values =
+        Values { id: "a.\" OR \\", description: &description, from: WallTime(0), to: WallTime(0) };
+    let render = |text: &str| text.parse::<QueryTemplate>().map(|query| query.render(&values));
+    let rendered = render(r#"{a="${id}", b=~"${id}.*"}"#).unwrap().unwrap();
+    assert_eq!(rendered, r#"{a="a.\" OR \\", b=~"a\\.\" OR \\\\.*"}"#);
+    assert_eq!(render(r#"app:"${labels.app}""#), Ok(None));
+    for invalid in ["app:${id}", "app:'${id}'", r#"app:"\${id}""#] {
+        assert!(render(invalid).is_err(), "{invalid}");
+    }
 }

@@ -36,7 +36,7 @@ pub(crate) fn incident_number(id: &str, query: Query) -> Result<u64, ApiError> {
     number(1, i64::MAX.cast_unsigned())(id).map_err(|reason| ApiError::invalid_at("{id}", reason))
 }
 
-async fn find(
+pub(crate) async fn find_incident(
     api: &ApiState,
     id: &str,
     query: Query,
@@ -116,7 +116,7 @@ pub(crate) async fn get_incident(
     NamePath(id): NamePath,
     query: Query,
 ) -> Result<Json<IncidentView>, ApiError> {
-    let (incident, similar) = find(&api, &id, query).await?;
+    let (incident, similar) = find_incident(&api, &id, query).await?;
     let links = links::of_incident(&api, &incident);
     let mut view = IncidentView { links, ..view::detailed(&api, incident, &similar) };
     explain_delays(&api, slice::from_mut(&mut view)).await?;
@@ -134,7 +134,7 @@ pub(crate) async fn get_incident_report(
     NamePath(id): NamePath,
     query: Query,
 ) -> Result<Response, ApiError> {
-    let (incident, similar) = find(&api, &id, query).await?;
+    let (incident, similar) = find_incident(&api, &id, query).await?;
     let findings = findings(&api, &incident).await?;
     Ok((
         [(CONTENT_TYPE, "text/markdown; charset=utf-8")],

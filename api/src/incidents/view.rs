@@ -32,9 +32,7 @@ pub(super) fn resource_names(api: &ApiState, incident: &Incident) -> BTreeMap<St
 
 /// A team also gets the expression of a shared rule that fired for it, as it does in the alert's `generatorURL`.
 fn rule_view(groups: &[Group], incident: &Incident, scope: &Scope) -> Option<IncidentRuleView> {
-    let recorded =
-        alerting_rules(groups).find(|(_, rule)| incident.rule.as_ref() == Some(&rule.origin));
-    let (group, rule) = recorded.or_else(|| rule_by_name(groups, incident, scope))?;
+    let (group, rule) = find_rule(groups, incident, scope)?;
     let alert = incident.alerts.iter().find(|alert| has_name_of(&alert.labels, rule))?;
     let mut labels = alert.labels.clone();
     labels.retain(|name, _| rule.labels.contains_key(name));
@@ -43,10 +41,21 @@ fn rule_view(groups: &[Group], incident: &Incident, scope: &Scope) -> Option<Inc
         group: visible_group.map(|group| group.name.clone()),
         name: rule.name.clone(),
         expr: rule.expr.clone(),
+        is_on_logs: group.logs.is_some(),
         for_seconds: rule.pending_for.as_duration().as_secs(),
         labels,
         scope: visible_group.and_then(|group| scope_text(&group.scope)),
     })
+}
+
+pub(crate) fn find_rule<'a>(
+    groups: &'a [Group],
+    incident: &Incident,
+    scope: &Scope,
+) -> Option<(&'a Group, &'a Rule)> {
+    let recorded =
+        alerting_rules(groups).find(|(_, rule)| incident.rule.as_ref() == Some(&rule.origin));
+    recorded.or_else(|| rule_by_name(groups, incident, scope))
 }
 
 /// Finds the rule of an incident from version 0.3.0, or one whose labels were edited since, unless several fit. Anyone

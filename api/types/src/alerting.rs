@@ -89,8 +89,11 @@ pub struct IncidentRuleView {
     pub group: Option<String>,
     /// Name of the alert.
     pub name: String,
-    /// The PromQL expression.
+    /// The query.
     pub expr: String,
+    /// True if the query is for a log store, and not in PromQL.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_on_logs: bool,
     /// Value of `for`.
     pub for_seconds: u64,
     /// The labels that the rule adds to those of a series, with their values in the incident.

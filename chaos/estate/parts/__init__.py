@@ -2,10 +2,11 @@
 
 from ..company import Company
 from ..system import UnavailableError, log
-from . import cloud, job, kubernetes, monitor, office, postgres, redis, web
+from . import cart, cloud, job, kubernetes, monitor, office, postgres, redis, web
 
 PARTS = {
     "web": web.start,
+    "cart": cart.start,
     "job": job.start,
     "postgres": postgres.start,
     "redis": redis.start,

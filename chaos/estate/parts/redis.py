@@ -38,6 +38,7 @@ def start(company: Company) -> None:
         Page("data", "sessions is", "refused"),
         server.kill,
         server.start,
+        dependent_page=Page("shop", "checkout is", "500"),
     )
     company.faults["redis-full"] = Fault(
         "Redis runs out of memory",

@@ -34,8 +34,7 @@ def start(company: Company) -> None:
     components = [{"name": name.title(), "resources": [f"endpoint:{name}"]} for name in sites]
     company.config["status_pages"] = [{"name": "shop", "title": "Shop status", "components": components}]
     targets = [{"targets": [f"127.0.0.1:{server.server_port}"]}]
-    job = {"job_name": "shop", "scrape_interval": "5s", "static_configs": targets}
-    company.config["history"] = {"scrape_configs": [job]}
+    company.scrape(job_name="shop", static_configs=targets)
     rule = {
         "alert": "PaymentsDeclined",
         "expr": "rate(payments_declined_total[30s]) > 1",

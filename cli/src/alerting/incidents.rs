@@ -15,6 +15,7 @@ use crate::{
     args::label,
     client::Client,
     error::{CliError, Verdict},
+    logs::{self, LogsArgs},
     output::Output,
     rows::decode,
     short_names::display,
@@ -57,6 +58,15 @@ pub enum IncidentCommand {
         /// Incident number, or the name of its resource or alert
         #[arg(value_name = "INCIDENT")]
         id: String,
+    },
+    /// Show an incident's lines from the log stores
+    #[command(after_help = "Example:\n  bellwether incident logs 12 --limit 20")]
+    Logs {
+        /// Incident number, or the name of its resource or alert
+        #[arg(value_name = "INCIDENT")]
+        id: String,
+        #[command(flatten)]
+        lines: LogsArgs,
     },
     /// Print an incident report in Markdown
     #[command(after_help = "Example:\n  bellwether incident report 12 > incident-12.md")]
@@ -212,6 +222,9 @@ pub(super) async fn run(
     let response = match command {
         IncidentCommand::Get { id } => {
             client.get(&PATH, &[&find::number(id, client).await?], &Vec::new()).await?
+        }
+        IncidentCommand::Logs { id, lines } => {
+            return logs::run(&PATH, &find::number(id, client).await?, lines, client, output).await;
         }
         IncidentCommand::Release { id } => write(id, "acknowledgement", None).await?,
         IncidentCommand::Ack { id, comment, lasts, by } => {

@@ -87,7 +87,7 @@ fn jsurl_string(parameter: &str) -> Option<String> {
 }
 
 /// Returns the layers of the strings that `text` opens and does not close.
-fn open_strings(text: &str, is_rison: bool) -> Result<Vec<Layer>, &'static str> {
+pub(super) fn open_strings(text: &str, is_rison: bool) -> Result<Vec<Layer>, &'static str> {
     let (mut rest, mut previous) = (text.chars(), ' ');
     while let Some(c) = rest.next() {
         let (layer, escape) = match c {
@@ -142,7 +142,7 @@ pub(super) fn escape(value: String, layers: &[Layer]) -> Option<String> {
 }
 
 impl Layer {
-    fn escape(self, value: String) -> Option<String> {
+    pub(super) fn escape(self, value: String) -> Option<String> {
         let is_host_label = || value.bytes().all(|c| c.is_ascii_alphanumeric() || c == b'-');
         match self {
             Self::Host => is_host_label().then_some(value),

@@ -39,7 +39,7 @@ pub(crate) struct Outage {
 
 impl Outage {
     /// Applies the outcome of a check. An outage lasts until as much time has passed again, up to [`MAX_RECOVERY`].
-    fn after(known: Option<Self>, is_complete: bool, now: WallTime) -> Option<Self> {
+    pub(crate) fn after(known: Option<Self>, is_complete: bool, now: WallTime) -> Option<Self> {
         if !is_complete {
             return Some(Self { from: known.map_or(now, |outage| outage.from), until: None });
         }
@@ -147,9 +147,10 @@ impl Inputs {
             let at = self.now.minus(group.query_offset.unwrap_or_default());
             let stops = |matchers| self.stops_in_outage(group.scope.restrict(matchers), context);
             for rule in &group.rules {
-                if !context.is_local_query(&rule.query, Steps::at(at.0)) {
+                let Some(query) = &rule.query else { continue };
+                if !context.is_local_query(query, Steps::at(at.0)) {
                     pending.push((rule, Dependency::Direct));
-                } else if self.is_relaying && rule.query.selectors().into_iter().any(stops) {
+                } else if self.is_relaying && query.selectors().into_iter().any(stops) {
                     pending.push((rule, Dependency::Indirect));
                 } else {
                     independent.push(rule);

@@ -154,6 +154,7 @@ impl LeaderState {
         self.shared.counts.failing.lock().clear();
         self.shared.evaluations.lock().iter_mut().for_each(|all| {
             all.errors.retain(|origin, _| exists(origin));
+            all.log_outages.retain(|origin, _| exists(origin));
             all.paused.retain(|origin| exists(origin));
         });
         let (mut tasks, both) = (JoinSet::new(), || (Arc::clone(self), Arc::clone(settings)));

@@ -4,6 +4,7 @@
 //! Invariant: the rules that query an external store run beside the others of their group, and never delay them.
 
 mod group;
+mod logs;
 mod rejected;
 
 use std::{
@@ -27,6 +28,7 @@ use crate::{
     stored_rules,
 };
 use group::{Evaluator, Lane, Tick};
+pub(crate) use logs::failing_log_stores;
 
 /// The record from which other nodes read the evaluation status.
 static STATUS: Collection<Evaluations> = Collection::json(Prefix::RuleStatus, Limits::NONE);
@@ -45,11 +47,14 @@ pub struct Evaluations {
     pub groups: BTreeMap<usize, (WallTime, f64)>,
     /// Errors of failed rules, by origin.
     pub errors: BTreeMap<String, String>,
-    /// The failed rules that wait for the external store, which has its own alert.
+    /// The failed rules that wait for the external store or a log store, which has its own alert.
     #[serde(default)]
     pub(crate) paused: BTreeSet<String>,
     #[serde(default)]
     pub(crate) outage: Option<Outage>,
+    /// The outages of log stores, by the origin of each rule that has noticed one.
+    #[serde(default)]
+    pub(crate) log_outages: BTreeMap<String, Outage>,
 }
 
 impl Evaluations {
@@ -177,7 +182,12 @@ async fn schedule(
             keep_firing_for: refilled.since(slot.time),
             is_held: slot.time < held_until,
             dependencies: dependencies.get(&leader.shared, settings).await,
+            without_counts: evaluator.rules_without_counts(),
         };
+        if let Some(source) = &group.logs {
+            evaluator.evaluate_logs(source, &tick).await;
+            continue;
+        }
         evaluator.evaluate(&tick, Lane::Local).await;
         external.send_replace(Some(tick));
     }

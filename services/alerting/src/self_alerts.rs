@@ -8,7 +8,7 @@ use model::{Millis, ShardId};
 use raft::{NodeStanding, SinkState};
 use tokio::time::sleep;
 
-use crate::{Settings, leader_state::LeaderState, node_problems};
+use crate::{Settings, leader_state::LeaderState, node_problems, rules::failing_log_stores};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(10);
 /// Longer than a restart or an election takes.
@@ -128,6 +128,7 @@ fn alerting_failures(leader: &LeaderState, settings: &Settings) -> Vec<DesiredAl
         }
     });
     let evaluations = leader.shared.evaluations.lock().clone().unwrap_or_default();
+    let log_stores = failing_log_stores(&leader.shared, settings, &evaluations);
     let mut errors = evaluations.errors;
     errors.retain(|origin, _| !evaluations.paused.contains(origin));
     let groups = settings.rules.iter().filter_map(|group| {
@@ -141,5 +142,5 @@ fn alerting_failures(leader: &LeaderState, settings: &Settings) -> Vec<DesiredAl
         );
         Some(settings.for_team(alert, &group.scope))
     });
-    channels.chain(groups).collect()
+    channels.chain(groups).chain(log_stores).collect()
 }

@@ -14,7 +14,7 @@ use std::{
 pub use alertmanager::Alertmanager;
 use alerts::{DesiredAlert, DispatchConfig, Labels, NAME, Objective, Scope, labels, rules};
 pub use declared::{ALERTMANAGER_KEYS, KEYS};
-use history::{Alerting, Alertmanagers, FileFinder};
+use history::{Alerting, Alertmanagers, FileFinder, LogStore};
 use model::{
     Millis,
     decode::{Fields, Problems, word},
@@ -48,7 +48,8 @@ pub struct Settings {
     pub(crate) matchers: BTreeMap<String, Vec<String>>,
     /// The address policy of scoped receivers. They send nothing without one.
     pub(crate) policy: Option<Policy>,
-    pub(crate) external_labels: Labels,
+    /// The labels that the alerts of rules get, unless they have them.
+    pub external_labels: Labels,
     pub(crate) monitoring_labels: Labels,
     pub(crate) health_for: Millis,
     pub(crate) without_quorum: bool,
@@ -88,6 +89,8 @@ pub struct SettingsContext<'a> {
     pub default_url: String,
     /// The rules and Alertmanagers of `history.prometheus_config_file`.
     pub prometheus: &'a Alerting,
+    /// The stores that rule groups may name.
+    pub log_stores: &'a [Arc<LogStore>],
 }
 
 /// Receivers that routes and schedules may name although the configuration does not declare them.
@@ -267,6 +270,7 @@ fn rule_files(table: &Table<'_>, context: &SettingsContext<'_>) -> Vec<rules::Gr
             for problem in (context.document)(file, &mut decode) {
                 context.problems.report(at, problem);
             }
+            groups.iter().for_each(|group| check_log_store(group, at, context));
         }
         groups
     };
@@ -287,9 +291,24 @@ fn rule_files(table: &Table<'_>, context: &SettingsContext<'_>) -> Vec<rules::Gr
             groups.push(group);
         }
     }
-    groups.extend(rule_groups(table, context.problems));
+    for (index, group) in rule_groups(table, context.problems).into_iter().enumerate() {
+        check_log_store(&group, &format!("{}/{index}/type", table.at("rule_groups")), context);
+        groups.push(group);
+    }
     rules::deduplicate_origins(&mut groups);
     groups
+}
+
+fn check_log_store(group: &rules::Group, at: &str, context: &SettingsContext<'_>) {
+    let Some(source) = &group.logs else { return };
+    let Err(reason) = LogStore::select(context.log_stores, source, &group.scope) else { return };
+    let detail = format!("the group {} needs a log store: {reason}", group.name);
+    // The cluster, which cannot be queried, may have the store.
+    if context.receivers.accepts_any {
+        context.problems.warn(at, detail);
+    } else {
+        context.problems.report(at, detail);
+    }
 }
 
 fn rule_groups(table: &Table<'_>, problems: &Problems) -> Vec<rules::Group> {

@@ -12,7 +12,7 @@ use crate::{History, MonitorJob, Settings, Shared, forward, scrape};
 
 /// The keys that [`History::configure`] applies. The others require a restart.
 pub const RELOADABLE_KEYS: &[&str] =
-    &["scrape_configs", "remote_write", "external", "otlp", "prometheus_config_file"];
+    &["scrape_configs", "remote_write", "external", "log_stores", "otlp", "prometheus_config_file"];
 
 impl History {
     /// Applies the [`RELOADABLE_KEYS`] of new settings.

@@ -82,6 +82,7 @@ impl Monitor {
             receivers: &pager::OtherReceivers::default(),
             default_url: String::new(),
             prometheus: &history::Alerting::default(),
+            log_stores: &[],
         };
         let section = Table::new(&pager::KEYS, &section, "", &problems).unwrap();
         let settings = Arc::new(pager::Settings::decode(&section, &reading));

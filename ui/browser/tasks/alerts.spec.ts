@@ -117,8 +117,8 @@ test("write a rule", async ({ operator, page, cluster: { node }, mock }) => {
   await expect(page.getByRole("figure")).toContainText(/Packing line.*250.*100/);
   await expect(page.getByRole("heading", { level: 2 })).toHaveText([
     "What is broken?",
-    "Who is affected?",
     "What changed before?",
+    "Who is affected?",
     "Who is working on it?",
     "Timeline",
   ]);

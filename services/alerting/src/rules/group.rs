@@ -3,6 +3,7 @@
 //! Invariant: samples that are missing because of the external store neither resolve an alert nor raise one.
 
 use std::{
+    collections::BTreeSet,
     ops::Range,
     sync::{Arc, atomic::Ordering::Relaxed},
     time::Duration,
@@ -29,14 +30,15 @@ use crate::{
 };
 
 /// A group with a shorter interval still has this long for a batch.
-const MIN_TIMEOUT: Duration = Duration::from_secs(10);
+pub(super) const MIN_TIMEOUT: Duration = Duration::from_secs(10);
 /// The time by which the queries of templates may delay a batch of local rules.
-const TEMPLATE_TIMEOUT: Duration = Duration::from_secs(1);
+pub(super) const TEMPLATE_TIMEOUT: Duration = Duration::from_secs(1);
 /// The interval at which nodes send their samples to the store.
 const WATERMARK_INTERVAL: Duration = Duration::from_secs(1);
 /// The store's alert ends 90 s after a failure, so rarer evaluations cannot keep it firing.
 const MAX_REPORTING_INTERVAL: Millis = Millis::from_secs(60);
 const RECOVERING: &str = "series may be missing because of an outage of the external store";
+const WITHOUT_COUNTS: &str = "series are missing because a rule on a log store fails";
 
 /// One scheduled evaluation.
 #[derive(Clone)]
@@ -48,6 +50,8 @@ pub(super) struct Tick {
     /// True if no alert may resolve.
     pub(super) is_held: bool,
     pub(super) dependencies: Dependencies,
+    /// See [`Evaluator::rules_without_counts`].
+    pub(super) without_counts: BTreeSet<String>,
 }
 
 /// A part of a group's rules.
@@ -58,7 +62,7 @@ pub(super) enum Lane {
 }
 
 #[derive(Clone)]
-enum Failure {
+pub(super) enum Failure {
     /// The rule's owner is alerted.
     Rule(String),
     /// The store has failed this query, although it is otherwise available.
@@ -185,7 +189,13 @@ impl<'a> Evaluator<'a> {
     }
 
     /// Raises the alerts of a batch, and writes its series.
-    async fn apply(&self, indexes: &[usize], outcomes: Outcomes, tick: &Tick, at: WallTime) {
+    pub(super) async fn apply(
+        &self,
+        indexes: &[usize],
+        outcomes: Outcomes,
+        tick: &Tick,
+        at: WallTime,
+    ) {
         let shared = &self.leader.shared;
         let has_outage = shared.store_outage().is_some();
         let mut batch = Batch::default();
@@ -194,12 +204,16 @@ impl<'a> Evaluator<'a> {
             let rule = &self.group.rules[*index];
             let mut written = self.written_series[*index].lock();
             let may_lack_series = has_outage && tick.dependencies.contains_key(&rule.origin);
+            let lacks_counts = tick.without_counts.contains(&rule.origin);
             let result = outcome.and_then(|evaluation| match evaluation {
-                _ if may_lack_series && rule.query.detects_absence() && rule.is_alert => {
+                _ if lacks_counts && rule.alerts_on_absence() => {
+                    Err(Failure::Paused(WITHOUT_COUNTS.to_owned()))
+                }
+                _ if may_lack_series && rule.alerts_on_absence() => {
                     Err(Failure::Paused(RECOVERING.to_owned()))
                 }
                 Evaluation::Alerts(wanted) => {
-                    self.raise(rule, wanted, tick, tick.is_held || may_lack_series)
+                    self.raise(rule, wanted, tick, tick.is_held || may_lack_series || lacks_counts)
                 }
                 Evaluation::Recorded(series) => {
                     written.record(series, at, &mut batch);

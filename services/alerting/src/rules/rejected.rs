@@ -15,7 +15,7 @@ impl RejectedInputs {
         if all.is_empty() {
             return None;
         }
-        let selectors = rule.query.selectors().into_iter();
+        let selectors = rule.query.as_ref()?.selectors().into_iter();
         let selectors: Vec<_> = selectors.map(|matchers| scope.restrict(matchers)).collect();
         all.retain(|series| {
             let matches = |matcher: &series::Matcher| matcher.matches(series.get(&matcher.name));

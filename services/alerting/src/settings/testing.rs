@@ -18,6 +18,7 @@ impl Settings {
             receivers: &OtherReceivers::default(),
             default_url: String::new(),
             prometheus: &history::Alerting::default(),
+            log_stores: &[],
         };
         let settings = Self::decode(&Table::new(&KEYS, section, "", &problems).unwrap(), &context);
         assert_eq!(problems.into_vec(), []);

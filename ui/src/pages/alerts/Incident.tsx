@@ -9,14 +9,15 @@ import { now } from "../../base/clock";
 import { download } from "../../base/download";
 import { capitalize, count, formatDuration, formatTimestamp, number } from "../../base/format";
 import { useShortcut } from "../../base/shortcuts";
-import { encodeSegment } from "../../base/url";
+import { buildUrl, encodeSegment } from "../../base/url";
 import { ActionsCard } from "../../components/actions/ActionsCard";
 import { Causes } from "../../components/analysis/Causes";
 import { ShowMore } from "../../components/analysis/parts";
 import { ExternalLinks } from "../../components/ExternalLinks";
 import { Age, HealthIcon, ResourceLink } from "../../components/health";
 import { healthOf, IncidentActions, sharedLabels, useIncidentActions } from "../../components/incidentActions";
-import { Badge, Card, Heading, Hint, QueryView, StatList, Table } from "../../components/layout";
+import { LogsCard } from "../../components/Logs";
+import { Badge, Card, Heading, Hint, QueryView, Select, StatList, Table } from "../../components/layout";
 import { Menu } from "../../components/Menu";
 import { runAction } from "../../components/toasts";
 import { AddNoteButton, Assignment, CloseIncidentButton, Notes } from "./handling";
@@ -108,9 +109,18 @@ function WhatChanged({ incident: { id, started_at, ended_at } }: Props) {
   );
   return (
     <Card title="What changed before?">
-      <QueryView query={query}>{(causes) => <Causes causes={causes} began={started_at} />}</QueryView>
+      <QueryView query={query}>{(causes) => <Causes causes={causes} began={started_at} ended={ended_at} />}</QueryView>
     </Card>
   );
+}
+
+function WhatWasLogged({ incident: { id, started_at, ended_at } }: Props) {
+  // The latest lines of a resolved incident show only its recovery.
+  const [until, setUntil] = useState(ended_at ? "start" : "latest");
+  const url = buildUrl(`/api/v1/incidents/${id}/logs`, { to: until === "start" ? started_at : null });
+  const options = { latest: "Latest", start: "When it started" };
+  const tools = <Select label="Lines to show" value={until} options={options} onChange={setUntil} />;
+  return <LogsCard title="What was logged?" queryKey={url} url={() => url} tools={tools} />;
 }
 
 function WhoIsWorking({ incident }: Props) {
@@ -146,8 +156,9 @@ function Details({ incident }: Props) {
   return (
     <>
       <WhatIsBroken incident={incident} />
-      <WhoIsAffected incident={incident} />
       <WhatChanged incident={incident} />
+      <WhatWasLogged incident={incident} />
+      <WhoIsAffected incident={incident} />
       <WhoIsWorking incident={incident} />
       <ActionsCard targets={[...new Set(targets)]} filter={{ incident: String(id) }} />
       <Card title="Timeline">

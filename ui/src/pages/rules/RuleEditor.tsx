@@ -7,13 +7,16 @@ import { saveObject, useObjects } from "../../api/objects";
 import { usePermissions } from "../../api/session";
 import { useQueryParams } from "../../base/url";
 import { Combobox } from "../../components/Combobox";
-import { FieldRow } from "../../components/fields";
+import { FieldRow, SelectField } from "../../components/fields";
+import { useLogStores } from "../../components/Logs";
 import { Card, Empty, Heading, Hint, QueryView } from "../../components/layout";
 import { Owner } from "../../components/objects/Owner";
 import { SelectorField } from "../../components/SelectorField";
 import { Form, showToast } from "../../components/toasts";
+import { LogRulePreview } from "./LogRule";
 import {
   type Draft,
+  logType,
   RULE_GROUPS,
   type Rule,
   type RuleGroup,
@@ -52,6 +55,10 @@ function validate({ expr, labels, severity, isAlert }: Draft): void {
   if (repeated) throw new Error(`The label ${repeated} is set twice. Remove one.`);
 }
 
+function Preview(props: { rule: Rule; group: Partial<RuleGroup> }) {
+  return logType(props.group) ? <LogRulePreview {...props} /> : <RulePreview {...props} />;
+}
+
 /** `groups` are those that the user can add a rule to. */
 function RuleForm({ saved, groups }: { saved?: SavedRule; groups: RuleGroup[] }) {
   const { canReadAll, canConfigure } = usePermissions();
@@ -66,11 +73,17 @@ function RuleForm({ saved, groups }: { saved?: SavedRule; groups: RuleGroup[] })
   const groupName = enteredGroup.trim() || defaultGroup;
   const group = saved?.group ?? groups.find(({ name }) => name === groupName);
   const rule = toRule(draft);
+  const stores = useLogStores() ?? [];
+  const [storeName, setStoreName] = useState("");
+  // All rules of a group have the same data source.
+  const store = group ? undefined : stores.find(({ name }) => name === storeName);
+  const source = store ? { type: store.type, log_store: store.name } : {};
 
   const submit = async () => {
     validate(draft);
     const settings = {
       ...withRule(group, rule, saved?.index),
+      ...source,
       scope: (group ? group.scope : scope.trim()) || undefined,
     };
     showToast(await saveObject(RULE_GROUPS, groupName, settings, group));
@@ -85,7 +98,19 @@ function RuleForm({ saved, groups }: { saved?: SavedRule; groups: RuleGroup[] })
     <div className="rule-editor">
       <Card title={saved ? `Rule in the group ${groupName}` : "Rule"} tools={group && <Owner object={group} />}>
         <Form action="Save" submit={submit} buttons={cancel}>
-          <RuleFields draft={draft} change={(changes) => setDraft((before) => ({ ...before, ...changes }))} />
+          {!group && stores.length > 0 && (
+            <SelectField
+              label="Data source"
+              options={{ "": "Metrics", ...Object.fromEntries(stores.map(({ name }) => [name, `Log store ${name}`])) }}
+              value={storeName}
+              onChange={({ target }) => setStoreName(target.value)}
+            />
+          )}
+          <RuleFields
+            draft={draft}
+            logType={logType(group ?? source)}
+            change={(changes) => setDraft((before) => ({ ...before, ...changes }))}
+          />
           {!saved && (
             <FieldRow>
               <Combobox
@@ -111,7 +136,7 @@ function RuleForm({ saved, groups }: { saved?: SavedRule; groups: RuleGroup[] })
           )}
         </Form>
       </Card>
-      <RulePreview rule={rule} group={group ?? { scope }} />
+      <Preview rule={rule} group={group ?? { scope, ...source }} />
     </div>
   );
 }
@@ -130,7 +155,7 @@ function ReadOnlyRule({ group, rule, index }: SavedRule) {
         )}
         <pre>{stringify(group.rules?.[index], { lineWidth: 0 })}</pre>
       </Card>
-      <RulePreview rule={rule} group={group} />
+      <Preview rule={rule} group={group} />
     </div>
   );
 }

@@ -6,6 +6,7 @@ import { FieldGroup, FieldRow, SelectField, TextAreaField, TextField } from "../
 import { PromqlEditor } from "../../components/PromqlEditor";
 import { useLabelPairs } from "../../components/SelectorField";
 import { labelName } from "../alerts/matchers";
+import { LogQueryField } from "./LogRule";
 import type { Draft, LabelRow } from "./model";
 import { ruleDuration } from "./RulePreview";
 
@@ -85,7 +86,7 @@ function Annotations({ draft: { annotations }, change }: Props) {
   );
 }
 
-export function RuleFields({ draft, change }: Props) {
+export function RuleFields({ draft, change, logType }: Props & { logType?: string }) {
   const { isAlert } = draft;
   return (
     <>
@@ -105,17 +106,21 @@ export function RuleFields({ draft, change }: Props) {
           onChange={({ target }) => change({ isAlert: target.value === "alert" })}
         />
       </FieldRow>
-      <PromqlEditor
-        label="Query"
-        value={draft.expr}
-        onChange={(expr) => change({ expr })}
-        required
-        hint={
-          isAlert
-            ? "Each series that it returns is an alert, so end it with a threshold, such as > 0.05."
-            : "Its result is stored as a metric with the rule's name."
-        }
-      />
+      {logType ? (
+        <LogQueryField type={logType} value={draft.expr} onChange={(expr) => change({ expr })} />
+      ) : (
+        <PromqlEditor
+          label="Query"
+          value={draft.expr}
+          onChange={(expr) => change({ expr })}
+          required
+          hint={
+            isAlert
+              ? "Each series that it returns is an alert, so end it with a threshold, such as > 0.05."
+              : "Its result is stored as a metric with the rule's name."
+          }
+        />
+      )}
       {isAlert ? (
         <>
           <FieldRow>

@@ -18,7 +18,7 @@ import { useObjectActions } from "../../components/objects/useObjectActions";
 import { showToast } from "../../components/toasts";
 import { equalityMatchers } from "../alerts/matchers";
 import { SilenceDialog } from "../alerts/SilenceDialog";
-import { groupLabels, RULE_GROUPS, type Rule, type RuleGroup, ruleName, rulesOf } from "./model";
+import { groupLabels, logType, RULE_GROUPS, type Rule, type RuleGroup, ruleName, rulesOf } from "./model";
 import "../../styles/alerts.css";
 
 /** A rule in Prometheus's `/api/v1/rules`. */
@@ -154,7 +154,10 @@ function Group({ group, rows }: { group: RuleGroup; rows: Row[] }) {
       <Menu
         label={`More actions for rule ${ruleName(row.rule)}`}
         items={[
-          { name: "Open in Explore", select: () => navigate(buildUrl("/explore", { expr: row.rule.expr })) },
+          !logType(group) && {
+            name: "Open in Explore",
+            select: () => navigate(buildUrl("/explore", { expr: row.rule.expr })),
+          },
           canWrite && !!row.rule.alert && { name: "Silence", select: () => silence(ruleName(row.rule)) },
           isEditable && { name: "Delete", select: () => setDialog(<DeleteRule row={row} close={close} />) },
         ]}

@@ -16,7 +16,12 @@ export interface RuleGroup extends ConfigObject {
   rules?: StoredRule[] | null;
   labels?: StoredTexts | null;
   interval?: string | number;
+  type?: string;
+  log_store?: string;
 }
+
+/** Returns the type of the log store that a group queries, unless its rules are in PromQL. */
+export const logType = ({ type }: Partial<RuleGroup>): string | undefined => (type === "prometheus" ? undefined : type);
 
 /** A rule in Prometheus's format. It has either `alert` or `record`. */
 export type Rule = {
