@@ -88,13 +88,13 @@ resources:
         remedy: Check the free space of its ledger disks, and its connection to the metadata store.
   # One resource for all partitions of a topic, on whichever brokers they are.
   - kind: subscription
-    by: [job, topic, subscription]
+    by: [job, topic_name, subscription]
     discover: &backlog >-
-      sum by (job, topic, subscription) (label_replace(
+      sum by (job, topic_name, subscription) (label_replace(
       pulsar_subscription_back_log_no_delayed{topic!~".*/(__.*|healthcheck)",
       subscription!~"__compaction|(.*-)?(reader|multiTopicsReader)-[0-9a-f]{10}"},
-      "topic", "$1", "topic", "(.+)-partition-[0-9]+"))
-    name: "subscription {{ $labels.subscription }} of {{ $labels.topic }}"
+      "topic_name", "$1", "topic", "(.+?)(-partition-[0-9]+)?"))
+    name: "subscription {{ $labels.subscription }} of {{ $labels.topic_name }}"
     depends_on: [cluster]
     forget_after: 0s
     metrics:
@@ -102,18 +102,18 @@ resources:
     rules:
       - name: blocked
         expr: >-
-          sum by (job, topic, subscription) (label_replace(
+          sum by (job, topic_name, subscription) (label_replace(
           pulsar_subscription_blocked_on_unacked_messages,
-          "topic", "$1", "topic", "(.+)-partition-[0-9]+"))
+          "topic_name", "$1", "topic", "(.+?)(-partition-[0-9]+)?"))
         warning: "> 0"
         for: 5m
         reason: delivery has stopped at the limit of unacknowledged messages
         remedy: Find the consumer with the most unackedMessages in `pulsar-admin topics stats`, and restart it.
       - name: no-consumer
         expr: >-
-          sum by (job, topic, subscription) (label_replace(
+          sum by (job, topic_name, subscription) (label_replace(
           pulsar_subscription_back_log_no_delayed * (pulsar_subscription_consumers_count == bool 0),
-          "topic", "$1", "topic", "(.+)-partition-[0-9]+"))
+          "topic_name", "$1", "topic", "(.+?)(-partition-[0-9]+)?"))
         warning: "> $unconsumed_entries"
         for: 5m
         reason: 'the subscription has no consumer, and {{ $value | printf "%.0f" }} entries wait'

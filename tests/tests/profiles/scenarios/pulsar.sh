@@ -29,9 +29,10 @@ retry java -cp "$jars" org.apache.pulsar.PulsarClusterMetadataSetup --cluster st
 java -Xmx256m --add-opens java.base/java.io=ALL-UNNAMED -cp "$jars" org.apache.bookkeeper.server.Main -c bookie.conf &
 pulsar broker 6650 8080 --only-broker metadataStoreUrl=zk:127.0.0.1:2181 statsUpdateFrequencyInSecs=2 \
     statsUpdateInitialDelayInSecs=2 backlogQuotaCheckIntervalInSeconds=2 managedLedgerStatsPeriodSeconds=2 \
-    maxUnackedMessagesPerSubscription=1000 numHttpServerThreads=8 allowAutoTopicCreation=true &
+    maxUnackedMessagesPerSubscription=500 numHttpServerThreads=8 allowAutoTopicCreation=true &
 retry request http://127.0.0.1:8000/metrics
 retry request http://127.0.0.1:8080/admin/v2/brokers/ready
+retry admin PUT persistent/public/default/orders/partitions 2
 retry admin PUT persistent/public/default/orders/subscription/billing
 client consume &
 consumer=$!
