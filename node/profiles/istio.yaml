@@ -79,11 +79,12 @@ resources:
         optional: true
         reason: '{{ $value | printf "%.0f" }}% of the requests find no healthy endpoint'
         remedy: Check that its pods are ready, and that they match the subsets of its DestinationRule.
-      # A few errors are a large share of a quiet service's requests.
+      # A few errors are a large share of a quiet service's requests. Status 0 means that the caller gave up: some
+      # always do, but most do only if the service hangs.
       - name: outage
-        expr: &errors >-
+        expr: >-
           100 * (sum by (job, destination_service_namespace, destination_service_name, reporter)
-          (increase(istio_requests_total{response_code=~"5.."}[3m])
+          (increase(istio_requests_total{response_code=~"5..|0"}[3m])
           or increase(istio_requests_total{grpc_response_status=~"2|4|12|13|14|15"}[3m])) >= 5)
           / sum by (job, destination_service_namespace, destination_service_name, reporter)
           (increase(istio_requests_total[3m]))
@@ -94,7 +95,12 @@ resources:
         remedy: Check its latest deployment, its logs and its traces. A response flag points to the mesh or network.
       # Waits longer than `outage`, so that a sudden failure pages once, as CRITICAL.
       - name: errors
-        expr: *errors
+        expr: >-
+          100 * (sum by (job, destination_service_namespace, destination_service_name, reporter)
+          (increase(istio_requests_total{response_code=~"5.."}[3m])
+          or increase(istio_requests_total{grpc_response_status=~"2|4|12|13|14|15"}[3m])) >= 5)
+          / sum by (job, destination_service_namespace, destination_service_name, reporter)
+          (increase(istio_requests_total[3m]))
         warning: "> $errors_percent"
         for: 5m
         optional: true

@@ -16,12 +16,13 @@ resources:
       connections: nginx_connections_active
       dropped_percent: 100 - 100 * rate(nginx_connections_handled[3m]) / rate(nginx_connections_accepted[3m])
     rules:
+      # Without free connections, nginx drops those of the exporter too.
       - name: down
         expr: nginx_up
         critical: "== 0"
-        for: 30s
-        reason: nginx does not respond to its exporter
-        remedy: Check that nginx runs, read its error log, and request the exporter's --nginx.scrape-uri.
+        for: 1m
+        reason: nginx is stopped, hung or out of connections, or its status page has moved
+        remedy: Check that it runs, search its error log for worker_connections, and try the --nginx.scrape-uri.
       - name: dropped
         metric: dropped_percent
         critical: "> $dropped_percent"

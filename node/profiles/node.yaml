@@ -21,10 +21,13 @@ resources:
       # Rounding can make the idle time exceed the elapsed time.
       cpu_usage_percent: >-
         clamp_min(100 - 100 * avg by (job, instance) (rate(node_cpu_seconds_total{mode="idle"}[3m])), 0)
-      # ZFS releases its cache on demand, but the kernel does not count it as available.
+      # ZFS releases its cache on demand, but the kernel does not count it as available. Old kernels and some
+      # containers have no MemAvailable.
       memory_usage_percent: >-
         100 - 100 * (node_memory_MemAvailable_bytes + clamp_min(node_zfs_arc_size - node_zfs_arc_c_min, 0)
-        or node_memory_MemAvailable_bytes) / node_memory_MemTotal_bytes
+        or node_memory_MemAvailable_bytes
+        or node_memory_MemFree_bytes + node_memory_Buffers_bytes + node_memory_Cached_bytes)
+        / node_memory_MemTotal_bytes
       # Local disks only: a full share would alert once for each client. Read-only images are always full.
       disk_usage_percent: >-
         100 - 100 * node_filesystem_avail_bytes{fstype=~"ext[234]|xfs|btrfs|bcachefs|zfs|f2fs|vfat"}

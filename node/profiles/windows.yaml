@@ -56,16 +56,16 @@ resources:
           windows_service_state{state="stopped",
           name!~"(?i).*updat.*|bits|wuauserv|usosvc|dosvc|trustedinstaller|sppsvc|gpsvc|remoteregistry|mapsbroker",
           name!~"(?i)cdpsvc|wbiosrvc|shellhwdetection|tiledatamodelsvc|appxsvc|stisvc|clr_optimization.*",
-          name!~"(?i).*(svc|service)_[0-9a-f]{4,}",
+          name!~"(?i)gisvc|mmcss|sysmonlog|intelaudioservice|tabletinputservice|.*(svc|service)_[0-9a-f]{4,}",
           service!~"(?i).*updat.*|bits|wuauserv|usosvc|dosvc|trustedinstaller|sppsvc|gpsvc|remoteregistry|mapsbroker",
           service!~"(?i)cdpsvc|wbiosrvc|shellhwdetection|tiledatamodelsvc|appxsvc|stisvc|clr_optimization.*",
-          service!~"(?i).*(svc|service)_[0-9a-f]{4,}"}
+          service!~"(?i)gisvc|mmcss|sysmonlog|intelaudioservice|tabletinputservice|.*(svc|service)_[0-9a-f]{4,}"}
           and ignoring (state, start_mode) windows_service_start_mode{start_mode="auto"} == 1
         warning: "== 1"
         for: 5m
         optional: true
         reason: "the automatic service {{ or $labels.name $labels.service }} is stopped"
-        remedy: Read the System event log, then start it. If it stops by design, add it to --collector.service.exclude.
+        remedy: Read the System event log, then start it. If it stops by design, add it to `ignore_series`.
       # A few slow requests are a disk that wakes up.
       - name: disk-latency
         expr: >-

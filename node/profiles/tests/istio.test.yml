@@ -44,6 +44,23 @@ tests:
       - eval_time: 20m
         exp_resources:
           - { name: "shop/cart", status: CRITICAL, reason: "100% of the requests find no healthy endpoint" }
+  - name: some callers give up on a healthy service, and all on a hung one
+    interval: 1m
+    input_series:
+      - { series: 'istio_build{job="j", instance="a", component="proxy"}', values: 1x40 }
+      - series: 'istio_requests_total{job="j", instance="a", reporter="source", destination_service_namespace="shop",
+          destination_service_name="cart", response_code="200"}'
+        values: 0+90x10 900x9
+      - series: 'istio_requests_total{job="j", instance="a", reporter="source", destination_service_namespace="shop",
+          destination_service_name="cart", response_code="0", response_flags="DC"}'
+        values: 0+10x20
+    profile_test:
+      - eval_time: 10m
+        exp_resources:
+          - { name: "shop/cart", status: HEALTHY }
+      - eval_time: 20m
+        exp_resources:
+          - { name: "shop/cart", status: CRITICAL, reason: "100% of the requests fail" }
   - name: long streams are healthy, but slow requests are not
     interval: 1m
     input_series:

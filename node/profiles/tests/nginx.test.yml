@@ -36,4 +36,4 @@ tests:
           - { name: "nginx a", status: WARNING, reason: "300 clients" }
       - eval_time: 30m
         exp_resources:
-          - { name: "nginx a", status: CRITICAL, reason: "does not respond" }
+          - { name: "nginx a", status: CRITICAL, reason: "nginx is stopped" }

@@ -88,12 +88,15 @@ tests:
     input_series:
       - { series: 'node_exporter_build_info{job="j", instance="a"}', values: 1x60 }
       - { series: 'node_cpu_seconds_total{job="j", instance="a", mode="idle"}', values: 0+3x20 90+30x39 }
-      - { series: 'node_memory_MemAvailable_bytes{job="j", instance="a"}', values: 50x24 1x9 50x25 }
+      - { series: 'node_memory_MemAvailable_bytes{job="j", instance="a"}', values: 50x24 1x9 stale }
       - { series: 'node_memory_MemTotal_bytes{job="j", instance="a"}', values: 100x60 }
       - series: 'node_filesystem_avail_bytes{job="j", instance="a", device="sda", fstype="ext4", mountpoint="/"}'
         values: 50x60
       - series: 'node_filesystem_size_bytes{job="j", instance="a", device="sda", fstype="ext4", mountpoint="/"}'
         values: 100x60
+      - { series: 'node_memory_MemFree_bytes{job="j", instance="a"}', values: 5x60 }
+      - { series: 'node_memory_Buffers_bytes{job="j", instance="a"}', values: 5x60 }
+      - { series: 'node_memory_Cached_bytes{job="j", instance="a"}', values: 30x60 }
       - { series: 'node_pressure_io_stalled_seconds_total{job="j", instance="a"}', values: 0x35 30+30x24 }
     profile_test:
       - eval_time: 10m
@@ -107,7 +110,7 @@ tests:
           - { name: "a", status: CRITICAL, reason: "99% of the memory" }
       - eval_time: 55m
         exp_resources:
-          - { name: "a", status: WARNING, reason: "I/O 50% of the time" }
+          - { name: "a", status: WARNING, reason: "I/O 50% of the time", metrics: { memory_usage_percent: 60 } }
   - name: network and system faults
     interval: 1m
     input_series:

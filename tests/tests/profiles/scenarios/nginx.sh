@@ -37,7 +37,7 @@ kill -HUP "$server"
 stays_healthy
 stop $!
 
-traffic bursts 8080 400 &
+traffic bursts 8080 300 &
 pages_once "drops connections"
 stop $!
 recovers
@@ -47,7 +47,12 @@ pages_once "have not finished sending"
 stop $!
 recovers
 
+traffic stalled 8080 300 &
+pages_once "out of connections"
+stop $!
+recovers
+
 stop "$server"
-pages_once "nginx does not respond"
+pages_once "nginx is stopped"
 start_nginx
 recovers

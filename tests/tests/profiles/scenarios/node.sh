@@ -15,7 +15,7 @@ mount -o loop disk data
 
 # The machine's own file systems and units may have real faults, so only ext3 and these collectors are read.
 prometheus-node-exporter --collector.disable-defaults \
-    --collector.{cpu,filefd,filesystem,loadavg,meminfo,netclass,netdev,pressure,time} \
+    --collector.{cpu,diskstats,filesystem,meminfo,netclass,netdev,pressure,time} \
     --collector.filesystem.fs-types-exclude='[^3]$' &
 # Other tests share the CPUs and disks.
 limits='{"cpu_percent": 100, "io_stall_percent": 100}'

@@ -45,8 +45,9 @@ def unfinished_requests(port, count):
     with contextlib.ExitStack() as connections:
         for _ in range(count):
             connection = connections.enter_context(socket.create_connection((HOST, port)))
-            connection.sendall(b"GET / HTTP/1.1\r\n")
-        yield
+            with contextlib.suppress(ConnectionError):
+                connection.sendall(b"GET / HTTP/1.1\r\n")
+        yield connection
 
 
 def stalled(port, count):
@@ -56,10 +57,12 @@ def stalled(port, count):
 
 def bursts(port, count):
     def burst():
-        with unfinished_requests(port, count):
-            time.sleep(0.05)
+        with unfinished_requests(port, count) as last:
+            # Returns when the server drops it.
+            last.settimeout(1)
+            last.recv(1)
 
-    repeat(burst, per_second=0.5)
+    repeat(burst, per_second=0.4)
 
 
 if __name__ == "__main__":
