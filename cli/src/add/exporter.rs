@@ -61,6 +61,6 @@ fn summary(RecognizedExporter { products, metrics, error, .. }: &RecognizedExpor
         None if products.is_empty() => {
             format!("no profile recognizes its {metrics} metrics, so they have no health rules")
         }
-        None => format!("recognized {} in {metrics} metrics", products.join(" and ")),
+        None => format!("recognized {}", products.join(" and ")),
     }
 }

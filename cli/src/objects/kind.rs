@@ -53,7 +53,7 @@ enum Cell {
     /// The length of the list at this key.
     Count(&'static str),
     /// The targets of a scrape job's `static_configs`.
-    StaticTargets,
+    Targets,
     /// The names of a group's alerting rules.
     AlertNames,
 }
@@ -131,10 +131,7 @@ pub(crate) const SCRAPE_JOB: Kind = Kind {
         create: &["static_configs.0.targets.0=lb1.example:8405"],
         edit: "scrape_interval=30s",
     },
-    columns: &[
-        ("INTERVAL", Cell::Text("scrape_interval")),
-        ("STATIC TARGETS", Cell::StaticTargets),
-    ],
+    columns: &[("INTERVAL", Cell::Text("scrape_interval")), ("TARGETS", Cell::Targets)],
 };
 
 pub(crate) const PROFILE: Kind = Kind {
@@ -309,9 +306,15 @@ impl Cell {
                 let alerts = items(&object["rules"]).iter().filter_map(|rule| rule.get("alert"));
                 ellipsize(&joined(alerts), MAX_ALERTS_WIDTH)
             }
-            Self::StaticTargets => {
+            Self::Targets => {
                 let groups = items(&object["static_configs"]);
-                joined(groups.iter().flat_map(|group| items(&group["targets"])))
+                let describe = |one: &Value| {
+                    let selector = one["selector"].as_str().unwrap_or("resources");
+                    Value::from(format!("{selector} on port {}", one["port"]))
+                };
+                let selected: Vec<_> =
+                    items(&object["resource_sd_configs"]).iter().map(describe).collect();
+                joined(groups.iter().flat_map(|group| items(&group["targets"])).chain(&selected))
             }
         }
     }

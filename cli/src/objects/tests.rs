@@ -73,13 +73,14 @@ fn list_has_the_owner_and_the_columns_of_the_kind() {
     let jobs = [
         json!({"name": "lb", "managed_by": "api", "declared_in": null,
             "static_configs": [{"targets": ["a:1", "b:1"]}, {"targets": ["c:1"]}]}),
-        json!({"name": "pods", "managed_by": "config", "declared_in": "b.yaml", "scrape_interval": "30s"}),
+        json!({"name": "pods", "managed_by": "config", "declared_in": "b.yaml", "scrape_interval": "30s",
+            "resource_sd_configs": [{"selector": "a=b", "port": 80}]}),
     ];
     assert_eq!(
         SCRAPE_JOB.table(&jobs).render(false, None),
-        "NAME  OWNER   INTERVAL  STATIC TARGETS  DECLARED IN\n\
+        "NAME  OWNER   INTERVAL  TARGETS         DECLARED IN\n\
          lb    api     -         a:1,b:1,c:1     -\n\
-         pods  config  30s       -               b.yaml\n"
+         pods  config  30s       a=b on port 80  b.yaml\n"
     );
 }
 

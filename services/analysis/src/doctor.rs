@@ -88,6 +88,8 @@ impl Doctor {
             checks.extend(drift::examine(&doctor.drift));
             checks.extend(doctor.history.as_ref().and_then(external::examine));
         }
+        // A suggestion has no penalty, but precedes what has passed.
+        checks.sort_by_key(|one| one.affected == 0);
         checks.sort_by(|one, other| other.penalty.total_cmp(&one.penalty));
         let examined = checks.iter().filter(|one| one.status != check::NOT_EXAMINED);
         let score = analysis::doctor::score(examined.map(|one| (one.weight, one.penalty)));

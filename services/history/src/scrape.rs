@@ -92,6 +92,10 @@ impl Job {
         self.discoveries.iter().any(|one| matches!(one, Discovery::Resources(_)))
     }
 
+    fn max_targets(&self) -> usize {
+        if self.scope.is_all() { MAX_TARGETS } else { MAX_TEAM_TARGETS }
+    }
+
     fn may_use_agents(&self) -> bool {
         self.agent.is_some() || self.selects_resources()
     }
@@ -208,7 +212,7 @@ pub(crate) async fn run(shared: Arc<Shared>, mut jobs: watch::Receiver<Arc<Job>>
             let failover =
                 Failover { shared: &shared, owner: Owner::Job { definition: job.definition } };
             found.refresh(&job.name, &job.discoveries, Some(failover)).await;
-            let max = if job.scope.is_all() { MAX_TARGETS } else { MAX_TEAM_TARGETS };
+            let max = job.max_targets();
             let (mut wanted, is_truncated) = target::plan(&job, found.targets(), max);
             wanted.values_mut().for_each(|plan| plan.authorize(&shared.shards));
             if !std::mem::replace(&mut was_truncated, is_truncated) && is_truncated {

@@ -184,6 +184,19 @@ async fn a_team_scrapes_only_its_own_hosts_and_within_its_quota() -> Result<()> 
     listed(&bank, "bank", "unknown", "has reached its limit of 1").await?;
     assert_eq!(put(&shop, "foreign", &job(port(&exporter)?, json!({}))).await?.status, 403);
 
+    let draft = json!({"type": "ENDPOINT", "name": "site", "labels": {"team": "shop"}, "probe_agent": "web2",
+        "check": {"http": {"url": format!("{}/metrics", exporter.url)}}});
+    let found = shop
+        .send(Method::POST, "/api/v1/checks/exporter", &[], Some(draft.to_string()))
+        .await?
+        .json();
+    assert_eq!(
+        [&found["job"]["profile"], &found["job"]["scope"]],
+        ["nginx", "team=shop"],
+        "{found}"
+    );
+    put(&shop, "site", &found["job"]).await?.success()?;
+
     let report = shop.get("/api/v1/analysis/doctor").await?.success()?.text;
     assert!(report.contains("it has the metrics of nginx") && !report.contains("bank"), "{report}");
     Ok(())
@@ -204,7 +217,7 @@ async fn add_recognizes_an_exporter_through_an_agent_although_a_link_is_down() -
     let yaml = eventually("the agent is reached", TIMEOUT, async || run(&["--dry-run"])).await?;
     assert!(yaml.contains("profile: nginx"), "{yaml}");
     assert_eq!(run(&[])?, "added scrape job site\n");
-    holds(node, "nginx_up{job='site', agent='web1'}").await?;
+    holds(node, "nginx_up{job='site', agent='web1', instance=~'web1:.+'}").await?;
     assert!(run(&["--no-scrape"])?.contains("http check of"));
 
     let limited = job(port(&exporter)?, json!({"sample_limit": 1}));

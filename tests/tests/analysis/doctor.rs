@@ -207,12 +207,14 @@ async fn thresholds_whose_metrics_are_missing_are_reported() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_scrape_target_that_does_not_respond_is_named() -> Result<()> {
+async fn a_scrape_target_that_does_not_respond_and_a_job_without_targets_are_named() -> Result<()> {
     let silent = TcpListener::bind("127.0.0.1:0")?;
     let address = silent.local_addr()?.to_string();
     let job = json!({"job_name": "queue", "scrape_interval": "1s", "static_configs": [{"targets": [address]}]});
-    let history = format!("history: {}", json!({"scrape_configs": [job]}));
+    let typo = json!({"job_name": "typo", "resource_sd_configs": [{"selector": "role=wbe", "port": 9100}]});
+    let history = format!("history: {}", json!({"scrape_configs": [job, typo]}));
     let node = Node::start(&Config::new().shards(1).extra(&history)).await?;
-    until(&node.client(), "failing_scrapes", "failed", &[&format!("queue on {address}")]).await?;
+    until(&node.client(), "failing_scrapes", "failed", &["typo", &format!("queue on {address}")])
+        .await?;
     Ok(())
 }

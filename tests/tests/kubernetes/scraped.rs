@@ -7,7 +7,10 @@ use axum::{Router, routing::get};
 use bellwether_tests::{
     Config, Node, eventually,
     history::Api,
-    kubernetes::{User, objects::{namespace, pod}},
+    kubernetes::{
+        User,
+        objects::{namespace, pod},
+    },
 };
 use serde_json::json;
 use tokio::net::TcpListener;
@@ -45,8 +48,9 @@ async fn integration_kubernetes_only_annotated_pods_are_scraped_at_their_annotat
         "resource_sd_configs": [{"selector": "own=cart", "port": port.parse::<u16>()?}]});
     let source = json!({"name": "prod", "kubeconfig": plane.kubeconfig(User::Admin, None)?});
     let history = json!({"scrape_configs": [job, selecting]});
-    let sections =
-        format!("history: {history}\nsources: [{{ kubernetes: {source} }}]\ntargets: {{ allow: [127.0.0.1] }}");
+    let sections = format!(
+        "history: {history}\nsources: [{{ kubernetes: {source} }}]\ntargets: {{ allow: [127.0.0.1] }}"
+    );
     let node = Node::start(&Config::new().extra(&sections)).await?;
     let api = Api::at(&node.address());
     let scraped =

@@ -24,6 +24,7 @@ use crate::{
     resources::admission::admit,
 };
 
+const LOCAL_HOSTS: [&str; 2] = ["localhost", "127.0.0.1"];
 const NOT_FOR_JOBS: &str = "applies only to a check, not to the scrapes of an exporter";
 
 /// Returns true for paths such as `/metrics`, `/metrics/per-object` and `/actuator/prometheus`.
@@ -93,7 +94,7 @@ pub(crate) async fn recognize_exporter(
 /// A guessed name such as `localhost-9100-metrics` would be the same for every agent.
 fn job_name(spec: &ResourceSpec) -> String {
     let rest =
-        ["localhost-", "127.0.0.1-"].into_iter().find_map(|host| spec.name.strip_prefix(host));
+        LOCAL_HOSTS.into_iter().find_map(|host| spec.name.strip_prefix(host)?.strip_prefix('-'));
     match (&spec.probe_agent, rest) {
         (Some(agent), Some(rest)) => format!("{agent}-{rest}"),
         _ => spec.name.clone(),
@@ -116,6 +117,14 @@ fn to_job(spec: &ResourceSpec, written: &Value) -> Result<Value, ApiError> {
     if !spec.labels.is_empty() {
         let labels = spec.labels.iter().map(|(key, value)| (series::label_name(key), value));
         job["static_configs"][0]["labels"] = json!(labels.collect::<BTreeMap<_, _>>());
+    }
+    // Alerts name the instance, and `localhost` would not say which machine is meant.
+    if let Some(agent) = &spec.probe_agent
+        && url.host_str().is_some_and(|host| LOCAL_HOSTS.contains(&host))
+    {
+        let regex = format!("(?:{})(:.*)?", LOCAL_HOSTS.join("|"));
+        job["relabel_configs"] = json!([{"source_labels": ["__address__"], "regex": regex,
+            "target_label": "instance", "replacement": format!("{agent}$1")}]);
     }
     for (key, value) in entries(written) {
         match key {

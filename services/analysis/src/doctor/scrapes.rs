@@ -45,10 +45,13 @@ pub(super) fn failing(doctor: &Doctor, context: &QueryContext<'_>, _: &[Arc<Reso
         Some(is_up) => !is_up || target.is_unmonitored,
         None => target.error.is_some(),
     };
-    let mut outcome = Outcome::of(targets.len(), "there are no scrape targets");
-    for target in
-        targets.iter().filter(|target| fails(target))
-    {
+    let jobs = doctor.history.as_ref().map(|history| history.incomplete_jobs(&doctor.scope));
+    let jobs = jobs.unwrap_or_default();
+    let mut outcome = Outcome::of(targets.len() + jobs.len(), "there are no scrape targets");
+    for (name, problem) in jobs {
+        outcome.add(None, &name, problem);
+    }
+    for target in targets.iter().filter(|target| fails(target)) {
         let subject = format!("{} on {}", target.job, target.labels.get("instance"));
         let error = target.error.as_deref().unwrap_or("the last scrape failed");
         outcome.add(None, &subject, error.to_owned());

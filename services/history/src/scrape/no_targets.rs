@@ -1,8 +1,8 @@
-//! Explains why a job has no targets.
+//! Explains why a job has no targets, or not all of them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use series::Labels;
+use series::{Labels, Scope};
 
 use super::{Discovered, Job};
 use crate::{History, MonitorJob};
@@ -46,6 +46,38 @@ impl NoTargets {
 }
 
 impl History {
+    /// Describes the problem of each job within a scope that has no targets or too many, by its name.
+    #[must_use]
+    pub fn incomplete_jobs(&self, scope: &Scope) -> BTreeMap<String, String> {
+        let targets = &self.0.targets;
+        let mut counts = BTreeMap::<String, usize>::new();
+        for (job, _) in targets.all.lock().keys() {
+            *counts.entry(job.clone()).or_default() += 1;
+        }
+        let settings = self.0.current_settings();
+        let mut problems = BTreeMap::new();
+        for job in settings.scrape_configs.iter().filter(|job| scope.contains(&job.scope)) {
+            let max = job.max_targets();
+            let reason = targets.empty_jobs.lock().get(&job.name).cloned().flatten();
+            let problem = match reason {
+                Some(NoTargets::Failed(error)) => format!("its discovery fails: {error}"),
+                Some(NoTargets::NotFound) if job.selects_resources() => {
+                    "it selects no resource that has an address".to_owned()
+                }
+                Some(NoTargets::NotFound) => "it has no targets".to_owned(),
+                Some(NoTargets::Dropped { label, .. }) => {
+                    format!("relabeling on `{label}` drops all targets")
+                }
+                None if counts.get(&job.name).is_some_and(|count| *count >= max) => {
+                    format!("only {max} targets of a job are scraped; split it")
+                }
+                None => continue,
+            };
+            problems.insert(job.name.clone(), problem);
+        }
+        problems
+    }
+
     /// Returns `None` if the job has targets, or has not finished its first discovery.
     #[must_use]
     pub fn why_no_targets(&self, job: &MonitorJob) -> Option<NoTargets> {

@@ -110,6 +110,7 @@ impl Plan {
             (None, Some(node), _) => Place::Node(node.to_owned()),
             (None, None, None) => Place::Leader,
         };
+        let error = error.or(fact(resources::ERROR).map(str::to_owned));
         let resource = fact(resources::ID).and_then(|id| id.parse().ok());
         Self { job: Arc::clone(job), interval, timeout, place, resource, error }
     }

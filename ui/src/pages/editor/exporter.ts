@@ -10,7 +10,7 @@ export function describeExporter({ products, metrics, error }: RecognizedExporte
   if (error) return `The product is not recognized yet, because the scrape failed: ${error}`;
   if (products.length === 0)
     return `No profile recognizes its ${number(metrics)} metrics, so they have no health rules.`;
-  return `Recognized ${products.join(" and ")} in ${number(metrics)} metrics.`;
+  return `Recognized ${products.join(" and ")}.`;
 }
 
 /** Returns the toast to show. */

@@ -11,6 +11,7 @@ use super::ADDRESS;
 pub(in crate::scrape) const ID: &str = "resource_id";
 pub(in crate::scrape) const AGENT: &str = "__meta_resource_agent";
 pub(in crate::scrape) const NODE: &str = "__meta_resource_node";
+pub(in crate::scrape) const ERROR: &str = "__meta_resource_error";
 const HOST_KIND: &str = "host";
 
 /// An entry of `resource_sd_configs`.
@@ -47,7 +48,16 @@ impl Resources {
 
     /// `checked_by` is the resource itself, or the source that reports on it.
     fn target(&self, spec: &ResourceSpec, checked_by: &ResourceSpec) -> Option<Labels> {
-        let host = host(spec)?;
+        let (host, error) = match host(spec) {
+            Some(host) => (host, ""),
+            // Without a target, its profile's alerts would resolve. Its last address may now be another container's.
+            None if spec.resource_type == ResourceType::Container
+                && spec.check.feed().is_some() =>
+            {
+                (spec.name.clone(), "the container is not running, or has no known IPv4 address")
+            }
+            None => return None,
+        };
         let port = self.port;
         let address =
             if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") };
@@ -70,6 +80,7 @@ impl Resources {
         let facts = [
             (ADDRESS, address.as_str()),
             ("instance", instance.as_str()),
+            (ERROR, error),
             (ID, spec.id.as_str()),
             (AGENT, agent.unwrap_or_default()),
             (NODE, node.unwrap_or_default()),
@@ -105,7 +116,10 @@ mod tests {
         let id = "container:edge:shop".parse().unwrap();
         let mut spec = ResourceSpec::fed(id, ResourceType::Container, "shop", "containers");
         let source = ResourceSpec { probe_agent: Some("web1".to_owned()), ..spec.clone() };
-        assert_eq!(selected.target(&spec, &source), None);
+        let stopped = selected.target(&spec, &source).unwrap();
+        assert!(
+            stopped.get(ERROR).contains("not running") && stopped.get("instance") == "web1/shop:80"
+        );
 
         spec.runtime = Some(Runtime::at("2001:db8::7"));
         spec.labels.insert("team", "b".into());
