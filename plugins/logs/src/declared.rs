@@ -138,8 +138,12 @@ resources:
         .or(Absent::Implied("0")),
         Key::new("allow_missing", ValueType::Bool, "Accepts a file or unit that does not exist.")
             .or(Absent::Implied("false")),
-        Key::new("node", ValueType::Text(100), "The node that has the log, without `probe_agent`.")
-            .or(Absent::ThisNode),
+        Key::new(
+            "node",
+            ValueType::Text(100),
+            "The node that has the log, unless an agent runs the check.",
+        )
+        .or(Absent::ThisNode),
     ];
     const METRICS: Option<&'static [Metric]> = Some(&[
         Metric::new("matches", "", "Matching lines in the window."),
@@ -148,7 +152,11 @@ resources:
         Metric::new("expected_age_seconds", "s", "Time since the last expected line."),
         Metric::new("lag_bytes", "bytes", "Input that is left for the next check."),
         Metric::new("skipped_bytes_total", "bytes", "Input that was never matched."),
-        Metric::new("dropped_messages_total", "", "Syslog messages that the listener dropped."),
+        Metric::new(
+            "dropped_messages_total",
+            "",
+            "Messages that journald or the listener dropped.",
+        ),
         Metric::new("gaps_total", "", "Checks that skipped input, or may have."),
     ]);
     const HAS_DETAILS: bool = true;

@@ -25,6 +25,8 @@ pub(crate) const ALL_UNITS: &str = "*";
 const MAX_AHEAD_MS: u64 = 60_000;
 /// A backlog that lasts longer is skipped, so that current entries are read within the default window.
 const MAX_BEHIND_MS: u64 = 600_000;
+/// `info`, which `journalctl` shows for an entry without a priority, such as an audit record.
+const DEFAULT_PRIORITY: u32 = 6;
 /// Part of the hint that `journalctl` prints for a user outside its groups. It may still exit with 0.
 const HIDDEN_HINT: &str = "not seeing messages from";
 
@@ -60,6 +62,10 @@ struct Entry {
     message: Value,
     #[serde(rename = "SYSLOG_IDENTIFIER", default)]
     program: Value,
+    #[serde(rename = "PRIORITY", default)]
+    priority: Value,
+    #[serde(rename = "N_DROPPED", default)]
+    dropped: Value,
 }
 
 impl Entry {
@@ -132,13 +138,14 @@ impl Journal<'_> {
             scan.skipped(0, Gap { reason: reason.to_owned(), is_loss: true });
             position.cursor = None;
         }
+        let start = position.cursor.clone();
         scan.is_behind = match self.match_entries(position, scan) {
             Err(error) if error.kind() == ErrorKind::TimedOut => true,
             other => !other?,
         };
         position.behind_since = scan.is_behind.then(|| position.behind_since.unwrap_or(self.now));
         // The last entry of a quiet unit would be deleted one day, which looks like a gap.
-        if !scan.is_behind && scan.lines == 0 && !self.is_future(newest.micros()) {
+        if !scan.is_behind && position.cursor == start && !self.is_future(newest.micros()) {
             position.move_to(newest);
         }
         Ok(())
@@ -148,8 +155,7 @@ impl Journal<'_> {
     fn match_entries(&mut self, position: &mut Position, scan: &mut Scan<'_>) -> io::Result<bool> {
         let mut command = self.command();
         // Without `--all`, a long message is null.
-        command.args(["--all", "--output-fields=MESSAGE,SYSLOG_IDENTIFIER"]);
-        command.args(self.check.max_priority().map(|number| format!("--priority={number}")));
+        command.args(["--all", "--output-fields=MESSAGE,SYSLOG_IDENTIFIER,PRIORITY,N_DROPPED"]);
         let since = position.micros + 1;
         // With a filter, `--after-cursor` skips an entry if the cursor is that of another unit.
         command.arg(match &position.cursor {
@@ -167,12 +173,7 @@ impl Journal<'_> {
                     scan.skipped(0, Gap { reason, is_loss: false });
                 }
                 Ok(entry) => {
-                    let message = text(&entry.message);
-                    let (start, rest) =
-                        message.split_at(message.floor_char_boundary(MAX_LINE_BYTES));
-                    scan.skipped_bytes += rest.len() as u64;
-                    let source = entry.program.as_str().unwrap_or("the journal");
-                    scan.line(start, Origin { source, at: entry.micros() / 1_000 });
+                    self.deliver(&entry, scan);
                     position.move_to(entry);
                 }
                 Err(_) => {
@@ -186,6 +187,26 @@ impl Journal<'_> {
             }
         }
         finish(output).map(|()| true)
+    }
+
+    fn deliver(&self, entry: &Entry, scan: &mut Scan<'_>) {
+        let number = |field: &Value| field.as_str()?.parse::<u32>().ok();
+        if let Some(count) = number(&entry.dropped) {
+            scan.dropped_messages += u64::from(count);
+            let reason =
+                format!("journald dropped {count} messages; raise the unit's LogRateLimitBurst");
+            return scan.skipped(0, Gap { reason, is_loss: true });
+        }
+        // `--priority` would also hide the notices of dropped messages.
+        let priority = number(&entry.priority).unwrap_or(DEFAULT_PRIORITY);
+        if self.check.max_priority().is_some_and(|max| priority as usize > max) {
+            return;
+        }
+        let message = text(&entry.message);
+        let (start, rest) = message.split_at(message.floor_char_boundary(MAX_LINE_BYTES));
+        scan.skipped_bytes += rest.len() as u64;
+        let source = entry.program.as_str().unwrap_or("the journal");
+        scan.line(start, Origin { source, at: entry.micros() / 1_000 });
     }
 
     fn is_future(&self, micros: u64) -> bool {

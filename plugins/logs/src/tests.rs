@@ -112,6 +112,13 @@ fn enough_matches_fail_the_check_until_they_leave_the_window() {
 }
 
 #[test]
+fn colours_do_not_hide_a_match_and_a_repeated_message_counts_each_time() {
+    let mut check = Fixture::new(json!({"match": r"\bERROR db"}));
+    check.expect("\x1b[31mERROR\x1b[0m db\n", "Critical: 1 matching line ");
+    check.expect("shop: message repeated 30 times: [ ERROR db]\n", "Critical: 31 matching");
+}
+
+#[test]
 fn a_recovery_line_ends_only_the_matches_before_it() {
     let mut check = Fixture::new(json!({"match": "down", "recover": "up", "severity": "warning"}));
     check.expect("down\nup\ndown\n", "Warning: 1 matching line ");

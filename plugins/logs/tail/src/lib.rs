@@ -24,7 +24,8 @@ pub fn fuzz(bytes: &[u8]) {
 
     let mut scan = Scan::new(&MATCHER);
     scan.block(bytes, Origin { source: "", at: 0 });
-    assert_eq!(scan.matches, bytes.split_inclusive(|byte| *byte == b'\n').count() as u64);
+    let newlines = memchr::memchr_iter(b'\n', bytes).count() as u64;
+    assert!((newlines..=newlines + 1).contains(&scan.lines) && scan.matches >= scan.lines);
     for sample in &scan.samples {
         let clean = REDACTOR.clean(&sample.line);
         assert!(!clean.contains(char::is_control) && !clean.contains("<!"), "{clean:?}");

@@ -2,7 +2,7 @@
 //!
 //! Invariant: secrets are removed before the line is shortened, so that a cut cannot hide one from its pattern.
 
-use std::sync::LazyLock;
+use std::{borrow::Cow, sync::LazyLock};
 
 use regex::Regex;
 
@@ -20,8 +20,8 @@ static SECRETS: LazyLock<Regex> = LazyLock::new(|| {
         # Headers, whose values contain spaces.
           ( (?i-u:authorization|cookie) \\?["']? \x20*[=:]\x20* \\?["']? ) [^"\n]+
         # Named values, also in JSON and in JSON within a string, and flags.
-        | ( (?i-u:passw|passphrase|pwd|secret|token|credential|signature|session[_-]?id|(?:api|access|private)[_-]?key)
-            [A-Za-z_-]* \\?["']? \x20*(?:=>|[=:])\x20*
+        | ( (?i-u:passw|(?:\b|_)pass\b|passphrase|pwd|secret|token|credential|signature|session[_-]?id|(?:api|access|private)[_-]?key)
+            (?: [A-Za-z0-9_-]* \\?["']? \x20*(?:=>|[=:]) | [A-Za-z0-9._-]*= ) \x20*
           | --(?:password|token)\x20+ )
           (?: \\".*?\\" | "(?:[^"\\]|\\.)*"? | '[^']*'? | (?i-u:bearer\x20+)?[^\s&]+ )
         | ( (?i-u:bearer)\x20+ ) [A-Za-z0-9._~+/=-]{8,}
@@ -35,6 +35,14 @@ static SECRETS: LazyLock<Regex> = LazyLock::new(|| {
 
 fn built_in(pattern: &str) -> Regex {
     Regex::new(pattern).expect("the built-in patterns are tested")
+}
+
+pub(crate) fn without_colours(line: &str) -> Cow<'_, str> {
+    // Almost no line has any, and this test is faster than the pattern.
+    match memchr::memchr(0x1b, line.as_bytes()) {
+        Some(_) => ESCAPES.replace_all(line, ""),
+        None => Cow::Borrowed(line),
+    }
 }
 
 /// Removes secrets, control characters and chat mentions from lines.
@@ -56,7 +64,7 @@ impl Redactor {
     /// Returns the line as it may be shown, with at most 1,000 characters.
     #[must_use]
     pub fn clean(&self, line: &str) -> String {
-        let mut line = ESCAPES.replace_all(line, "").into_owned();
+        let mut line = without_colours(line).into_owned();
         if let Some(custom) = &self.custom {
             line = custom.replace_all(&line, "***").into_owned();
         }
@@ -91,12 +99,14 @@ mod tests {
             (r#"{"api_key": "a \" b", "n": 1}"#, r#"{"api_key": ***, "n": 1}"#),
             (r#"body="{\"token\":\"a b\"}""#, r#"body="{\"token\":***}""#),
             ("GET /?access_token=abc&page=2", "GET /?access_token=***&page=2"),
+            ("db.password.2=a DB_PASS=b bypass=c", "db.password.2=*** DB_PASS=*** bypass=c"),
             ("Authorization: Basic YTpi", "Authorization: ***"),
             ("sent Bearer abcdefgh1 twice", "sent Bearer *** twice"),
             ("postgres://shop:p@ss@db/orders", "postgres://***＠db/orders"),
             ("card 4111111111111111 of a@b.example", "card *** of a@b.example"),
             ("\x1b[36mpassword\x1b[0m=abc\r\u{202e}", "password=***  "),
             ("@here <!channel> <@U1>", "＠here <！channel> <＠U1>"),
+            ("at Token.parse(Token.java:42)", "at Token.parse(Token.java:42)"),
             ("Failed password for root", "Failed password for root"),
         ] {
             assert_eq!(redactor.clean(line), expected);

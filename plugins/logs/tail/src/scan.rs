@@ -11,6 +11,8 @@ use std::{
 use regex::{Regex, RegexBuilder};
 use serde::{Deserialize, Serialize};
 
+use crate::redact::without_colours;
+
 /// Only this much of a line is matched. It is also the size of the largest UDP datagram.
 pub const MAX_LINE_BYTES: usize = 64 << 10;
 /// The number of matching lines that are retained: enough to see whether they differ.
@@ -64,6 +66,7 @@ struct Hits {
 
 impl Matcher {
     fn hits(&self, line: &str) -> Hits {
+        let line = &*without_colours(line);
         let is_match = |regex: &Option<Regex>| regex.as_ref().is_some_and(|one| one.is_match(line));
         let hits = Hits {
             alert: is_match(&self.alert),
@@ -180,7 +183,7 @@ impl<'a> Scan<'a> {
         if hits.recover {
             self.recovered_after = Some(self.matches);
         } else if hits.alert {
-            self.matches += 1;
+            self.matches += repetitions(line).map_or(1, u64::from);
             if self.samples.len() == MAX_SAMPLES {
                 self.samples.pop_front();
             }
@@ -222,6 +225,12 @@ impl<'a> Scan<'a> {
     pub fn unreadable(&mut self, reason: String) {
         self.problem.get_or_insert(reason);
     }
+}
+
+/// Returns the number of messages that a line of rsyslog's `RepeatedMsgReduction` stands for.
+fn repetitions(line: &str) -> Option<u32> {
+    let (_, rest) = line.strip_suffix(']')?.split_once("message repeated ")?;
+    rest.split_once(" times: [")?.0.parse().ok().filter(|count| *count > 0)
 }
 
 /// Replaces invalid UTF-8, which `.` would not match. Strict validation is tried first, because it is much faster.

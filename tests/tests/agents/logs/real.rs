@@ -35,6 +35,9 @@ const ROTATIONS: [(&str, &str); 5] = [
     ("copytruncate-compress", "copytruncate\ncompress"),
 ];
 
+/// Each line has one of these at random, and each has a check, so that lost and repeated lines are unlikely to cancel out.
+const WORDS: [&str; 2] = ["error", "panic"];
+
 struct Tools(PathBuf);
 
 impl Tools {
@@ -56,24 +59,25 @@ fn run(command: &mut Command) -> Result<String> {
     Ok(String::from_utf8(output.stdout)?)
 }
 
-/// Writes 500 numbered lines per second until `stop`, and returns their number.
-async fn write_lines(path: PathBuf, stop: Arc<AtomicBool>) -> Result<u64> {
+/// Writes 500 numbered lines per second until `stop`, and returns their number for each word.
+async fn write_lines(path: PathBuf, stop: Arc<AtomicBool>) -> Result<[u64; 2]> {
     let mut ticks = interval(Duration::from_millis(2));
-    let mut written = 0;
+    let mut written = [0; 2];
     while !stop.load(Relaxed) {
         ticks.tick().await;
         // The file is absent for a moment during `create`.
         if let Ok(mut file) = File::options().append(true).open(&path) {
-            written += 1;
-            file.write_all(format!("ERROR {written:025}\n").as_bytes())?;
+            let word = usize::from(rand::random::<bool>());
+            written[word] += 1;
+            file.write_all(format!("{} {:025}\n", WORDS[word], written[word]).as_bytes())?;
         }
     }
     Ok(written)
 }
 
-fn lines_on_disk(log: &Path) -> Result<u64> {
+fn lines_on_disk(log: &Path, word: &str) -> Result<u64> {
     let all = run(Command::new("sh").args(["-c", r#"zcat -f "$0"*"#]).arg(log))?;
-    Ok(all.lines().count() as u64)
+    Ok(all.matches(word).count() as u64)
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -92,9 +96,11 @@ async fn integration_logs_numbered_lines_count_once_across_logrotate_and_kills()
     for (name, directives) in ROTATIONS {
         append(&log(name), "")?;
         append(&settings, &format!("{:?} {{\nrotate 200\n{directives}\n}}\n", log(name)))?;
-        let keys = json!({"files": [log(name)], "match": "^ERROR", "window": "1d", "quote": true});
-        declare(&client, &format!("service:{name}"), on_agent(&keys)).await?;
-        counted(&client, &format!("service:{name}"), 0).await?;
+        for word in WORDS {
+            let keys = json!({"files": [log(name)], "match": word, "window": "1d", "quote": true});
+            declare(&client, &format!("service:{name}-{word}"), on_agent(&keys)).await?;
+            counted(&client, &format!("service:{name}-{word}"), 0).await?;
+        }
         writers.push(tokio::spawn(write_lines(log(name), Arc::clone(&stop))));
     }
     let mut logrotate = tools.command("bin/logrotate");
@@ -111,19 +117,20 @@ async fn integration_logs_numbered_lines_count_once_across_logrotate_and_kills()
         if is_killed {
             agent.start()?;
         }
-        seen = counted(&client, "service:create", seen + random.random_range(1..500)).await?;
+        seen = counted(&client, "service:create-error", seen + random.random_range(1..500)).await?;
     }
     stop.store(true, Relaxed);
     for ((name, _), writer) in ROTATIONS.into_iter().zip(writers) {
-        let id = format!("service:{name}");
-        let written = writer.await?? + 1;
-        append(&log(name), "ERROR the end\n")?;
-        shows(&client, &id, "CRITICAL", "the end").await?;
-        let on_disk = lines_on_disk(&log(name))?;
-        let count = counted(&client, &id, on_disk).await?;
-        note(&format!("{name}: {written} written, {on_disk} on disk, {count} counted"));
-        // The agent may have read a line before the rotation lost it.
-        ensure!(count <= written, "{name}: lines were repeated");
+        for (word, written) in WORDS.into_iter().zip(writer.await??) {
+            let id = format!("service:{name}-{word}");
+            let on_disk = lines_on_disk(&log(name), word)?;
+            append(&log(name), &format!("{word} at the end\n"))?;
+            shows(&client, &id, "CRITICAL", "at the end").await?;
+            let count = counted(&client, &id, 1).await? - 1;
+            note(&format!("{id}: {written} written, {on_disk} on disk, {count} counted"));
+            // The agent may have read a line before the rotation lost it.
+            ensure!((on_disk..=written).contains(&count), "{id}: lines were lost or repeated");
+        }
     }
     Ok(())
 }
@@ -170,6 +177,8 @@ async fn integration_logs_journal_entries_of_a_unit_count_once_whatever_their_fo
     shows(&client, "service:shop", "CRITICAL", "ERROR in colour").await?;
     assert_eq!(counted(&client, "service:shop", 2).await?, 2);
 
+    write("shop", 6, "Suppressed 900 messages from shop.service\nN_DROPPED=900")?;
+    shows(&client, "service:shop", "CRITICAL", "journald dropped 900").await?;
     fs::remove_file(&journal)?;
     write("shop", 3, "ERROR after a vacuum")?;
     shows(&client, "service:shop", "CRITICAL", "others may be missing").await?;

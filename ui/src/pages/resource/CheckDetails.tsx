@@ -91,11 +91,15 @@ export function CheckDetails({ query, title }: { query: QueryState<ResourceDetai
       Collected <Age since={data.collected_at} /> ago
     </span>
   );
+  const hasSummary = data.facts.length + data.notes.length > 0 || data.replication || data.is_outdated || query.failure;
+  if (!hasSummary && data.tables.length === 0) return null;
   return (
     <div className="check-details">
-      <Card title={title} tools={age}>
-        <QueryView query={query}>{(details) => <Server details={details} />}</QueryView>
-      </Card>
+      {hasSummary && (
+        <Card title={title} tools={age}>
+          <QueryView query={query}>{(details) => <Server details={details} />}</QueryView>
+        </Card>
+      )}
       {data.tables
         .filter(({ rows }) => rows.length > 0)
         .map((table) => (

@@ -25,7 +25,7 @@ import { thresholdFor } from "./thresholds";
 /** Number of charts shown until the user expands the list. */
 const INITIAL_CHARTS = 6;
 const PRIMARY_METRICS =
-  /^((cpu|memory|disk)_usage_percent|network_io_bytes_per_sec|load1|duration_ms|rtt_avg_ms|status_code)$/;
+  /^((cpu|memory|disk)_usage_percent|network_io_bytes_per_sec|load1|duration_ms|rtt_avg_ms|status_code|matches)$/;
 const CODE_METRICS = /^[^:]*(status|exit)_code(:|$)/;
 
 interface MetricHistory {

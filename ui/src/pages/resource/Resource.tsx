@@ -215,6 +215,7 @@ function Details({ resource }: { resource: ResourceData }) {
       ))}
       <Summary resource={resource} upstream={checkDetails.data?.replication?.upstream?.resource_id} />
       {resource.ping_url && <Heartbeat resource={resource} url={resource.ping_url} />}
+      {"log" in resource.check && <CheckDetails query={checkDetails} title="Log" />}
       <History resource={resource} tables={checkDetails.data?.tables} />
       <ResourceLogs id={id} />
       {covering && covering.length > 0 && (
@@ -223,7 +224,9 @@ function Details({ resource }: { resource: ResourceData }) {
         </Card>
       )}
       <ActionsCard targets={[id]} filter={{ resource: id }} />
-      <CheckDetails query={checkDetails} title={"path" in resource.check ? "Path" : "Server"} />
+      {!("log" in resource.check) && (
+        <CheckDetails query={checkDetails} title={"path" in resource.check ? "Path" : "Server"} />
+      )}
       {"ports" in resource.check && <OpenPorts resource={resource} />}
       {resource.resource_type === "NETWORK_DEVICE" && "source" in resource.check && <Ports device={id} name={name} />}
       <Relations resource={resource} />

@@ -13,6 +13,7 @@ const ACTIONS: Record<string, string> = {
   domain: "Registration of",
   exec: "Command",
   systemd: "systemd unit",
+  log: "Log",
   process: "Process",
   ports: "Open ports of",
   postgres: "PostgreSQL at",
@@ -22,13 +23,15 @@ const ACTIONS: Record<string, string> = {
   agent: "Connection of the agent",
   http_steps: "HTTP requests, starting with",
 };
-const TARGET_KEYS = "url address host unit name executable command path server socket targets node".split(" ");
+const TARGET_KEYS =
+  "url address host unit name executable command path server socket targets files journal syslog node".split(" ");
 const EXPECTATIONS = {
   status: "status",
   body_contains: "a body with",
   body_regex: "a body that matches",
   json_path: "JSON at",
   equals: "equal to",
+  match: "no line that matches",
   expect: "",
 };
 
