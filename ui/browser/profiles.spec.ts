@@ -35,7 +35,7 @@ test("a lowered limit shows the remedy on the resource, which links to its dashb
     expect(resource).toMatchObject({ health_status: "WARNING" });
   }).toPass();
   await page.goto(`${node.url}/ui/resources/${id}`);
-  await expect(page.getByText("is long. Drop series.").first()).toBeVisible();
+  await expect(page.getByText("is long. Drop series").first()).toBeVisible();
   await page.getByRole("link", { name: "Page dashboard" }).click();
   await expect(page.getByRole("heading", { name: "Samples" })).toBeVisible();
 });

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use alerts::{parse_duration, rules, template::Template};
 use model::{
     HealthStatus, Millis,
-    decode::{Fields, boolean, nearest, number, text, word},
+    decode::{Fields, boolean, nearest, text, word},
     outcome::MAX_REASON,
 };
 use promql::Query;
@@ -185,6 +185,12 @@ pub(crate) fn query(value: &Value) -> Result<Query, String> {
 
 pub(crate) fn template(value: &Value) -> Result<Template, String> {
     rules::compile_template(word(value)?.trim())
+}
+
+/// Also accepts text, because the reader of rule files retains the spelling of a number such as `0.1`.
+pub(crate) fn number(value: &Value) -> Result<f64, String> {
+    let parsed = word(value).ok().and_then(|text| text.parse::<f64>().ok());
+    parsed.filter(|number| number.is_finite()).ok_or_else(|| "expected a number".to_owned())
 }
 
 pub(crate) fn limits(fields: &mut Fields<'_>) -> Limits {

@@ -174,7 +174,7 @@ fn each_severity_needs_its_own_for_and_the_reason_has_the_remedy() {
     assert_eq!(world.row(QUEUE).health.status(), Warning);
     world.run(4, &[]);
     assert_eq!(world.row(QUEUE).health.status(), Critical);
-    assert_eq!(world.row(QUEUE).health.reason(), "2000 wait in orders. Add consumers.");
+    assert_eq!(world.row(QUEUE).health.reason(), "2000 wait in orders. Add consumers");
     world.run(1, &[("mq_depth", 200.0)]);
     assert_eq!(world.row(QUEUE).health.status(), Warning);
 }
@@ -220,7 +220,7 @@ fn only_a_required_series_is_missed() {
     assert_eq!(world.paging(), [SERVER]);
     assert_eq!(
         world.row(SERVER).health.reason(),
-        "the series of the rule disk are gone: no data for mq_disk"
+        "no data for the rule disk: a series is gone or was never exported (it reads mq_disk)"
     );
 }
 

@@ -8,7 +8,7 @@ use std::{
 use alerts::{parse_duration, rules::RuleContext};
 use model::{
     Health, HealthStatus, Millis, ResourceId, ShardTime, WallTime,
-    decode::{Fields, number, texts, word},
+    decode::{Fields, texts, word},
     health::{Input, RULES},
 };
 use series::Scope;
@@ -186,7 +186,7 @@ impl Expected {
         Some(Self {
             status: status.unwrap_or(Some(HealthStatus::Healthy)),
             reason: fields.optional("reason", word).unwrap_or_default(),
-            metrics: rule::map(fields, "metrics", MAX_ITEMS, number),
+            metrics: rule::map(fields, "metrics", MAX_ITEMS, rule::number),
             calls: fields.optional("calls", texts),
             subject: subject?,
         })

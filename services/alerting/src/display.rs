@@ -20,7 +20,10 @@ const QUALIFYING_PREFIXES: [&str; 2] = ["agent:", "source:"];
 pub fn name(resource: &Resource) -> String {
     let id = resource.id().as_str();
     let name = resource.spec.name.as_str();
-    if has_given_name(resource) {
+    // The author of a profile has written a name that says where the resource is.
+    let is_of_profile =
+        matches!(&resource.identity.owner, Owner::Source(source) if source == "source:profiles");
+    if has_given_name(resource) || is_of_profile {
         name.to_owned()
     } else if id.contains(name) {
         id.to_owned()

@@ -55,7 +55,7 @@ async fn a_fault_pages_with_its_remedy_and_outlasts_a_dead_exporter_and_a_restar
             pager
                 .calls("/")
                 .iter()
-                .any(|call| call.body.to_string().contains("7 errors. Roll back."))
+                .any(|call| call.body.to_string().contains("7 errors. Roll back"))
         );
         Ok(())
     })

@@ -67,7 +67,7 @@ impl Exporters {
                 continue;
             } else {
                 let reason = format!(
-                    "{} has none of the series of the profile {}. Check the job's path and `profile`.",
+                    "{} has none of the series of the profile {}. Check the job's path and `profile`",
                     key.instance, job.profile
                 );
                 Gap::new(

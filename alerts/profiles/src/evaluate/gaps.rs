@@ -50,13 +50,16 @@ impl Gap {
         let exporter = format!("the exporter {} of the job {}", key.instance, key.job);
         if target.state == ScrapeState::Down {
             let reason = format!(
-                "{exporter} is down: its scrapes fail. Check that it runs, and see the error under Metrics › Scrape jobs."
+                "{exporter} is down: its scrapes fail. Check that it runs, and see the error under Metrics › Scrape jobs"
             );
             return Self::new(reason, Group::Exporter(key));
         }
         let agent = target.parents.iter().find(|id| id.as_str().starts_with("agent:"));
+        let advice = agent
+            .map(|id| format!(". Check that {id} is enrolled and connected"))
+            .unwrap_or_default();
         Self::new(
-            format!("{exporter} has not been scraped recently"),
+            format!("{exporter} has not been scraped recently{advice}"),
             Group::Scraper(agent.cloned()),
         )
     }

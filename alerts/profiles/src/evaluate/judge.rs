@@ -191,7 +191,8 @@ impl Judge<'_> {
             reason = format!("{reason} (and {} more)", breach.others);
         }
         if let Some(remedy) = &rule.remedy {
-            reason = format!("{}. {remedy}", reason.trim_end_matches('.'));
+            // No full stop at the end, because the reasons of several faults are joined.
+            reason = format!("{}. {}", reason.trim_end_matches('.'), remedy.trim_end_matches('.'));
         }
         // A CRITICAL value also counts towards WARNING, so that an improvement does not pass through HEALTHY.
         for condition in &rule.conditions[breach.condition..] {
@@ -206,5 +207,8 @@ impl Judge<'_> {
 
 fn no_data(rule: &Rule) -> String {
     let metrics = Vec::from_iter(BTreeSet::from_iter(rule.reads())).join(", ");
-    format!("the series of the rule {} are gone: no data for {metrics}", rule.name)
+    format!(
+        "no data for the rule {}: a series is gone or was never exported (it reads {metrics})",
+        rule.name
+    )
 }

@@ -225,7 +225,7 @@ impl Run {
             // A resource reports it, so that its team is notified.
             if *is_full && let Some((_, first)) = resources.iter_mut().min_by_key(|(id, _)| *id) {
                 let reason = format!(
-                    "{subject} has its limit of {count} resources, and further ones are not monitored. Leave some out with `ignore`."
+                    "{subject} has its limit of {count} resources, and further ones are not monitored. Leave some out with `ignore`"
                 );
                 first.faults.push(Fault::new("too-many", reason).warning(Millis(0)));
             }

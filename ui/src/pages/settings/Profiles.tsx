@@ -14,7 +14,7 @@ interface Profile extends ConfigObject {
   title?: string;
   adjusts?: string;
   pushed?: boolean;
-  limits?: Record<string, number>;
+  limits?: Record<string, number | string>;
   resources?: { kind: string }[];
 }
 
