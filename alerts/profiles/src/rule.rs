@@ -30,6 +30,8 @@ pub(crate) struct Rule {
     pub(crate) conditions: Vec<Condition>,
     pub(crate) pending_for: Millis,
     pub(crate) is_optional: bool,
+    /// True for a plain selector. Exporters use NaN for "cannot be read", while that of a ratio means "idle".
+    pub(crate) is_nan_missing: bool,
     pub(crate) reason: Template,
     pub(crate) remedy: Option<String>,
 }
@@ -87,6 +89,9 @@ impl Rule {
             }
         }
         let reason = fields.required("reason", template);
+        let query = expr.or(metric);
+        let is_selector =
+            |query: &Query| rules::with_stack(|| promql::selector(query.text()).is_ok());
         Some(Self {
             name,
             conditions,
@@ -94,7 +99,8 @@ impl Rule {
             is_optional: fields.optional("optional", boolean).unwrap_or_default(),
             remedy: fields
                 .optional("remedy", |value| text(MAX_REASON)(&word(value)?.trim().into())),
-            query: expr.or(metric)?,
+            is_nan_missing: query.as_ref().is_some_and(is_selector),
+            query: query?,
             reason: reason?,
         })
     }

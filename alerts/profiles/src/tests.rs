@@ -298,6 +298,18 @@ fn an_ignored_series_passes_its_rules() {
 }
 
 #[test]
+fn an_unreadable_or_outdated_gauge_is_missing() {
+    let mut world = World::healthy();
+    world.run(1, &[("mq_disk", f64::NAN)]);
+    assert_eq!(world.row(SERVER).health.status(), Unknown);
+    world.run(1, &[("mq_disk", 5.0)]);
+    assert_eq!(world.row(SERVER).health.status(), Healthy);
+    world.page.remove("mq_disk");
+    world.run(9, &[]);
+    assert_eq!(world.row(SERVER).health.status(), Unknown);
+}
+
+#[test]
 fn mistakes_are_named() {
     for (pointer, value, expected) in [
         ("/resources/1/rules/0/warning", json!("> $dept"), "did you mean `depth`"),

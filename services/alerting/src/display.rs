@@ -21,15 +21,17 @@ pub fn name(resource: &Resource) -> String {
     let id = resource.id().as_str();
     let name = resource.spec.name.as_str();
     // The author of a profile has written a name that says where the resource is.
-    let is_of_profile =
-        matches!(&resource.identity.owner, Owner::Source(source) if source == "source:profiles");
-    if has_given_name(resource) || is_of_profile {
+    if has_given_name(resource) || is_of_profile(resource) {
         name.to_owned()
     } else if id.contains(name) {
         id.to_owned()
     } else {
         format!("{name} ({id})")
     }
+}
+
+pub(crate) fn is_of_profile(resource: &Resource) -> bool {
+    matches!(&resource.identity.owner, Owner::Source(source) if source == "source:profiles")
 }
 
 /// Replaces the ids in a text with the names that people gave. `lookup` must find only resources that the reader may see.

@@ -278,6 +278,16 @@ fn poller(row: &Resource) -> Option<&str> {
 
 /// Returns the agent, host and source that deliver the results of a resource. Empty if a node obtains them.
 fn reporters(row: &Resource, resources: &ResourceView<'_>) -> Vec<ResourceId> {
+    if crate::display::is_of_profile(row) {
+        // Without recent scrapes by its agent, it would be UNKNOWN.
+        return row
+            .spec
+            .labels
+            .get(history::AGENT_LABEL)
+            .map(|name| agent_id(name))
+            .into_iter()
+            .collect();
+    }
     let source = source_of(row, resources);
     let Some(agent) = &source.as_deref().unwrap_or(row).spec.probe_agent else { return Vec::new() };
     let source = source.as_ref().map(|source| source.id().clone());

@@ -19,6 +19,8 @@ use crate::{INSTANCE, JOB, Plan, plan::Application};
 
 /// Covers an election, and the way of a sample from an agent.
 const SCRAPE_DELAY: Millis = Millis::from_secs(15);
+/// The age of an exporter's own timestamps, such as those of a Collector that flushes once a minute.
+const TIMESTAMP_LAG: Millis = Millis::from_secs(60);
 
 static UP: LazyLock<Query> = LazyLock::new(|| Query::parse("up").expect("it is valid"));
 static SCRAPED_AT: LazyLock<Query> =
@@ -102,6 +104,7 @@ pub(super) struct Targets {
     /// The values of the label `job` that the plan's own targets have.
     pub(super) job_labels: BTreeSet<String>,
     is_complete: bool,
+    has_pushed: bool,
 }
 
 impl Targets {
@@ -120,6 +123,7 @@ impl Targets {
         }
         Self {
             job_labels: all.keys().map(|key| key.job.clone()).collect(),
+            has_pushed: plan.applications.iter().any(|application| application.is_pushed),
             is_complete: plan.jobs.keys().all(|job| (inputs.has_discovered)(job)),
             all,
         }
@@ -127,7 +131,7 @@ impl Targets {
 
     /// Adds the targets that are known only by their `up`, if a profile applies to all series.
     pub(super) fn add_pushed(&mut self, plan: &Plan, inputs: &Inputs<'_>) -> Result<(), Error> {
-        if !plan.applications.iter().any(|application| application.is_pushed) {
+        if !self.has_pushed {
             return Ok(());
         }
         for series in vector(inputs, &UP, &self.bounds(inputs, plan.scope.clone()))? {
@@ -164,10 +168,12 @@ impl Targets {
         Ok(())
     }
 
-    /// Returns limits with which queries also find the samples of rarely scraped targets.
+    /// Returns limits with which queries find the samples of the last scrapes, but none that lack only a staleness marker.
     pub(super) fn bounds(&self, inputs: &Inputs<'_>, scope: Scope) -> QueryLimits {
         let slowest = self.all.values().map(|target| target.interval).max().unwrap_or_default();
-        let lookback = inputs.bounds.lookback.max(slowest.times(2).0.cast_signed());
+        let scraped =
+            (slowest.times(SETTLE_SCRAPES).0 + SCRAPE_DELAY.0 + TIMESTAMP_LAG.0).cast_signed();
+        let lookback = if self.has_pushed { scraped.max(inputs.bounds.lookback) } else { scraped };
         QueryLimits { scope, lookback, ..inputs.bounds.clone() }
     }
 

@@ -88,6 +88,9 @@ pub(super) struct Tracked {
 impl Finding {
     /// Adds one series of the rule's result.
     pub(super) fn add(&mut self, series: &Series, rule: &Rule, tuning: &Tuning) {
+        if rule.is_nan_missing && value(series).is_nan() {
+            return;
+        }
         let mut conditions = rule.conditions.iter().enumerate();
         let held = conditions
             .find_map(|(index, one)| Some((index, one.excess(value(series), &tuning.limits)?)));
