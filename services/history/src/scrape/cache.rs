@@ -142,6 +142,16 @@ impl Cache {
         markers
     }
 
+    /// Notes that this scrape was not stored, so that the next one writes its staleness markers.
+    pub(super) fn discard_scrape(&mut self) {
+        for series in &mut self.series {
+            series.now = match series.before {
+                Presence::Tracked => Presence::Tracked,
+                Presence::Absent | Presence::Untracked => series.now.min(Presence::Untracked),
+            };
+        }
+    }
+
     /// Ends a scrape, and evicts the series that it did not have.
     pub(super) fn advance(&mut self) {
         self.series.iter_mut().for_each(|one| one.before = mem::take(&mut one.now));

@@ -19,6 +19,8 @@ use crate::{Shared, WriteError, failover::Route};
 
 /// Maximum size of a page of cached lines that is parsed on an async thread.
 const SMALL_PAGE_BYTES: usize = 256 << 10;
+const OUTDATED: &str = "all timestamps in the response are over 5 minutes old; check the exporter and its clock, \
+                        or set `honor_timestamps: false`";
 
 /// The way in which a scrape has reached this node.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -41,7 +43,7 @@ pub(super) struct Attempt {
 
 /// The problems of a scrape that was stored.
 pub(super) struct Stored {
-    /// The reason why the target is down.
+    /// The reason why the target is down, or has no current samples.
     pub(super) failure: Option<String>,
     /// The reason why some samples were not stored.
     pub(super) rejection: Option<String>,
@@ -123,7 +125,7 @@ pub(super) async fn ingest(
         Err(reason) => (Scraped::read((&target, &plan), Err(reason), (time, seconds), cache), None),
     };
     drop(permit.take_if(|_| store::is_small(cache, &scraped)));
-    let failure = scraped.failure.take();
+    let failure = scraped.failure.take().or(scraped.is_outdated.then(|| OUTDATED.to_owned()));
     let stored = async {
         let over_quota = store::apply_quota(shared, scope, &mut scraped.batch).await?;
         let admission = if arrival == Arrival::Backlog {
@@ -137,6 +139,9 @@ pub(super) async fn ingest(
         Ok::<_, WriteError>(Stored { failure, rejection })
     };
     let stored = stored.await;
+    if stored.is_err() {
+        cache.discard_scrape();
+    }
     cache.advance();
     drop(permit);
     if is_first && !is_external {

@@ -10,6 +10,7 @@ use super::{
     Job, Plan, Target,
     cache::{Cache, Lookup, Presence},
 };
+use crate::query::LOOKBACK;
 
 /// Metadata rarely changes: it is stored with the first scrape, and then at this interval.
 const METADATA_INTERVAL_MS: i64 = 600_000;
@@ -35,6 +36,8 @@ pub(super) struct Scraped {
     pub(super) batch: Batch,
     /// The reason why the target is down.
     pub(super) failure: Option<String>,
+    /// True if all samples have timestamps that are too old for a query of the present.
+    pub(super) is_outdated: bool,
 }
 
 struct Reader<'a> {
@@ -48,6 +51,7 @@ struct Reader<'a> {
     family: Option<(Labels, Metadata)>,
     scraped: usize,
     retained: usize,
+    outdated: usize,
     body_bytes: usize,
     /// Size of the samples that are not in the batch, as if they were.
     covered_bytes: usize,
@@ -149,6 +153,7 @@ impl<'a> Reader<'a> {
             family: with_metadata.then(Default::default),
             scraped: 0,
             retained: 0,
+            outdated: 0,
             body_bytes: 0,
             covered_bytes: 0,
         }
@@ -206,6 +211,7 @@ impl<'a> Reader<'a> {
         if own.is_none() && series.now == Presence::Tracked {
             return false;
         }
+        self.outdated += usize::from(own.is_some_and(|own| own < self.result.time - LOOKBACK));
         let is_tracked = own.is_none() || job.track_timestamps_staleness;
         series.now =
             series.now.max(if is_tracked { Presence::Tracked } else { Presence::Untracked });
@@ -262,6 +268,7 @@ impl<'a> Reader<'a> {
                 self.set(position, STALE);
             }
         }
+        self.result.is_outdated = self.outdated > 0 && self.outdated == self.retained;
         self.lookup.finish(self.cache, self.scraped);
         self.result
     }

@@ -139,3 +139,29 @@ fn a_job_writes_nothing_outside_its_scope() {
         assert_eq!(read(&target, &plan, page).failure.is_none(), is_allowed, "{page}");
     }
 }
+
+#[test]
+fn a_page_is_outdated_only_if_all_its_timestamps_are() {
+    let (target, plan) = planned(json!({}), &[]);
+    for (page, expected) in [("a 1 -400000\n", true), ("a 1 -400000\nb 1\n", false), ("", false)] {
+        assert_eq!(read(&target, &plan, page).is_outdated, expected, "{page}");
+    }
+}
+
+#[test]
+fn staleness_markers_that_were_not_stored_are_written_again() {
+    let (target, plan) = planned(json!({}), &[]);
+    let mut cache = Cache::default();
+    let is_marker = |datum: Datum| matches!(datum, Datum::Float(value) if is_stale(value));
+    for (page, is_stored, has_marker) in
+        [("a 1", true, false), ("", false, true), ("", true, true), ("", true, false)]
+    {
+        let body = Ok((page.as_bytes(), Format::Text));
+        let scraped = Scraped::read((&target, &plan), body, (5, 0.0), &mut cache);
+        assert_eq!(scraped.batch.entries().any(|entry| is_marker(entry.datum)), has_marker);
+        if !is_stored {
+            cache.discard_scrape();
+        }
+        cache.advance();
+    }
+}
