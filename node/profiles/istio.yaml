@@ -44,7 +44,7 @@ resources:
       group by (job, destination_service_namespace, destination_service_name)
       (istio_requests_total{destination_service_namespace!="unknown",
       destination_service_name!~"unknown|BlackHoleCluster|.*PassthroughCluster.*"})
-    name: "{{ $labels.destination_service_namespace }}/{{ $labels.destination_service_name }}"
+    name: "{{ $labels.destination_service_namespace }}/{{ $labels.destination_service_name }} ({{ $labels.job }})"
     forget_after: 1h
     traces: "{{ $labels.destination_service_name }}.{{ $labels.destination_service_namespace }}"
     calls:

@@ -39,7 +39,8 @@ resources:
     discover: >-
       group by (job, namespace, deployment, statefulset, daemonset)
       (proxy_build_info unless proxy_build_info{deployment="", statefulset="", daemonset=""})
-    name: "{{ $labels.namespace }}/{{ or $labels.deployment $labels.statefulset $labels.daemonset }}"
+    name: >-
+      {{ $labels.namespace }}/{{ or $labels.deployment $labels.statefulset $labels.daemonset }} ({{ $labels.job }})
     forget_after: 1h
     traces: "{{ or $labels.deployment $labels.statefulset $labels.daemonset }}"
     calls:

@@ -21,9 +21,9 @@ tests:
     profile_test:
       - eval_time: 10m
         exp_resources:
-          - { name: "shop/cart", status: HEALTHY, metrics: { requests_per_sec: 10, errors_percent: 0 } }
-          - { name: "shop/web", status: HEALTHY, calls: ["istio:service:j:shop:cart"] }
-          - { name: "shop/BlackHoleCluster", status: ABSENT }
+          - { name: "shop/cart (j)", status: HEALTHY, metrics: { requests_per_sec: 10, errors_percent: 0 } }
+          - { name: "shop/web (j)", status: HEALTHY, calls: ["istio:service:j:shop:cart"] }
+          - { name: "shop/BlackHoleCluster (j)", status: ABSENT }
   - name: gRPC errors, and a service without endpoints
     interval: 1m
     input_series:
@@ -40,10 +40,10 @@ tests:
     profile_test:
       - eval_time: 10m
         exp_resources:
-          - { name: "shop/cart", status: WARNING, reason: "20% of the requests fail" }
+          - { name: "shop/cart (j)", status: WARNING, reason: "20% of the requests fail" }
       - eval_time: 20m
         exp_resources:
-          - { name: "shop/cart", status: CRITICAL, reason: "100% of the requests find no healthy endpoint" }
+          - { name: "shop/cart (j)", status: CRITICAL, reason: "100% of the requests find no healthy endpoint" }
   - name: some callers give up on a healthy service, and all on a hung one
     interval: 1m
     input_series:
@@ -57,10 +57,10 @@ tests:
     profile_test:
       - eval_time: 10m
         exp_resources:
-          - { name: "shop/cart", status: HEALTHY }
+          - { name: "shop/cart (j)", status: HEALTHY }
       - eval_time: 20m
         exp_resources:
-          - { name: "shop/cart", status: CRITICAL, reason: "100% of the requests fail" }
+          - { name: "shop/cart (j)", status: CRITICAL, reason: "100% of the requests fail" }
   - name: long streams are healthy, but slow requests are not
     interval: 1m
     input_series:
@@ -86,10 +86,10 @@ tests:
     profile_test:
       - eval_time: 20m
         exp_resources:
-          - { name: "shop/cart", status: HEALTHY }
+          - { name: "shop/cart (j)", status: HEALTHY }
       - eval_time: 40m
         exp_resources:
-          - { name: "shop/cart", status: WARNING, reason: "more than 4750 ms" }
+          - { name: "shop/cart (j)", status: WARNING, reason: "more than 4750 ms" }
   - name: the earlier certificate counts, and rejected configuration
     interval: 1m
     input_series:

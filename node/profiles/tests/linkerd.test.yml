@@ -20,11 +20,11 @@ tests:
     profile_test:
       - eval_time: 10m
         exp_resources:
-          - name: "shop/cart"
+          - name: "shop/cart (j)"
             status: HEALTHY
             metrics: { requests_per_sec: 10, errors_percent: 0 }
             calls: ["linkerd:service:j:shop:web::"]
-          - { name: "shop/web", status: HEALTHY }
+          - { name: "shop/web (j)", status: HEALTHY }
   - name: probes and scrapes do not hide errors
     interval: 1m
     input_series:
@@ -44,7 +44,7 @@ tests:
     profile_test:
       - eval_time: 10m
         exp_resources:
-          - { name: "shop/cart", status: CRITICAL, reason: "100% of the requests fail" }
+          - { name: "shop/cart (j)", status: CRITICAL, reason: "100% of the requests fail" }
   - name: undelivered and slow requests
     interval: 1m
     input_series:
@@ -67,10 +67,10 @@ tests:
     profile_test:
       - eval_time: 9m
         exp_resources:
-          - { name: "shop/cart", status: WARNING, reason: "1.0 requests per second (failfast)" }
+          - { name: "shop/cart (j)", status: WARNING, reason: "1.0 requests per second (failfast)" }
       - eval_time: 20m
         exp_resources:
-          - { name: "shop/cart", status: WARNING, reason: "more than 4750 ms" }
+          - { name: "shop/cart (j)", status: WARNING, reason: "more than 4750 ms" }
   - name: a certificate that is not renewed
     interval: 1m
     input_series:

@@ -1,12 +1,12 @@
 profile_files: [../nginx.yaml]
 evaluation_interval: 1m
 tests:
-  - name: a busy server is healthy, also after one burst and a restart
+  - name: a busy server is healthy, also after a few drops and a restart
     interval: 1m
     input_series:
       - { series: 'nginx_up{job="j", instance="a"}', values: 1x20 }
       - { series: 'nginx_connections_accepted{job="j", instance="a"}', values: 0+600x10 0+600x9 }
-      - { series: 'nginx_connections_handled{job="j", instance="a"}', values: 0+600x4 2700+600x5 0+600x9 }
+      - { series: 'nginx_connections_handled{job="j", instance="a"}', values: 0+600x4 2990+600x5 0+600x9 }
       - { series: 'nginx_connections_reading{job="j", instance="a"}', values: 200x20 }
       - { series: 'nginx_connections_active{job="j", instance="a"}', values: 9000x20 }
     profile_test:
@@ -30,7 +30,10 @@ tests:
     profile_test:
       - eval_time: 10m
         exp_resources:
-          - { name: "nginx a", status: CRITICAL, reason: "drops connections, 25%" }
+          - { name: "nginx a", status: CRITICAL, reason: "dropped 25%" }
+      - eval_time: 17m
+        exp_resources:
+          - { name: "nginx a", status: CRITICAL, reason: "dropped" }
       - eval_time: 20m
         exp_resources:
           - { name: "nginx a", status: WARNING, reason: "300 clients" }

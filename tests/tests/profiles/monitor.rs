@@ -2,7 +2,7 @@
 //!
 //! Invariant: each page is either expected by [`Monitor::pages_once`], or fails the test.
 
-use std::{fs, net::Ipv4Addr, time::Duration};
+use std::{collections::BTreeMap, fs, net::Ipv4Addr, time::Duration};
 
 use anyhow::{Context, Result, ensure};
 use bellwether_tests::{
@@ -77,11 +77,17 @@ impl Monitor {
         self.observe().await
     }
 
-    /// Waits until all resources are HEALTHY, without another page.
+    /// Waits until all resources are HEALTHY and all pages are resolved, without another page.
     pub(crate) async fn recovers(&self) -> Result<()> {
         let healthy = async || {
             let problems = self.problems().await?;
             ensure!(problems.is_empty(), "{problems:#?}");
+            // A fault that begins before the resolved notification continues the previous page.
+            let alerts = self.notified_alerts();
+            let latest: BTreeMap<_, _> =
+                alerts.iter().map(|alert| (alert["fingerprint"].as_str(), alert)).collect();
+            let open = latest.values().find(|alert| alert["status"] == "firing");
+            ensure!(open.is_none(), "not resolved: {open:?}");
             Ok(())
         };
         WAIT.until("all resources are healthy", healthy).await?;
@@ -114,10 +120,13 @@ impl Monitor {
 
     /// Returns the summary of each firing alert of each notification.
     fn pages(&self) -> Vec<String> {
-        let calls = self.receiver.calls("/");
-        let alerts = calls.iter().filter_map(|call| call.body["alerts"].as_array()).flatten();
-        let firing = alerts.filter(|alert| alert["status"] == "firing");
+        let firing = self.notified_alerts().into_iter().filter(|alert| alert["status"] == "firing");
         firing.map(|alert| alert["annotations"]["summary"].to_string()).collect()
+    }
+
+    fn notified_alerts(&self) -> Vec<Value> {
+        let calls = self.receiver.calls("/");
+        calls.iter().filter_map(|call| call.body["alerts"].as_array()).flatten().cloned().collect()
     }
 
     /// Describes the resources that are not HEALTHY. Fails if the profile has made none.

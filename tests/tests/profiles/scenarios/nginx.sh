@@ -38,7 +38,7 @@ stays_healthy
 stop $!
 
 traffic bursts 8080 300 &
-pages_once "drops connections"
+pages_once "and dropped"
 stop $!
 recovers
 
