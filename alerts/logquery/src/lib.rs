@@ -287,6 +287,10 @@ impl Error {
         let reason = places.into_iter().find_map(|place| json.pointer(place)?.as_str());
         let reason = reason.unwrap_or(body).trim();
         match status {
+            // Elasticsearch's queries sort by nothing else.
+            400 if reason.starts_with("No mapping found") && reason.ends_with("to sort on") => {
+                Self::Store("its indices do not have its `time_field`; correct that key".to_owned())
+            }
             400 | 422 => Self::Query(format!("the store rejects the query: {reason}")),
             _ => Self::Store(format!("HTTP {status}: {reason}")),
         }

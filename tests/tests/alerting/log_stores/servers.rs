@@ -103,7 +103,7 @@ async fn integration_logs_opensearch_counts_a_teams_lines_and_a_mistake_is_not_z
 
     for (key, value, expected) in [
         ("index", json!("typo-*"), "no index matches"),
-        ("time_field", json!("typo"), "No mapping found"),
+        ("time_field", json!("typo"), "`time_field`"),
         ("fields", json!({"team": "owner"}), "keyword"),
     ] {
         let mut store = valid.clone();

@@ -4,7 +4,7 @@ import { useMemo } from "react";
 import { Link } from "wouter";
 import { get, INFRASTRUCTURE } from "../../api/client";
 import { MAX_SERIES, type QueryResult, type TimeRange } from "../../api/promql";
-import type { IncidentRule, LogVolume } from "../../api/schemas";
+import type { IncidentRule, LogVolume, ResourceDetails } from "../../api/schemas";
 import type { Incident, Labels, Resource } from "../../api/types";
 import { useQuery } from "../../api/useQuery";
 import { now } from "../../base/clock";
@@ -21,19 +21,17 @@ import { MissingSamples } from "../../components/Result";
 import { periodParams, useTimeRange } from "../../components/timeRange";
 import { CheckTarget } from "../resource/CheckTarget";
 import { fitPeriod } from "../resource/periods";
-import { hasCondition, thresholdFor } from "../resource/thresholds";
+import { thresholdFor } from "../resource/thresholds";
 import { ConditionChart } from "../rules/ConditionChart";
 import { onlySeries, splitComparison, withinScope } from "../rules/expression";
 import { type Condition, evaluateUpTo } from "../rules/history";
+import { incidentMetrics } from "./incidentMetrics";
 
 /** The time that a chart shows before and after the incident, for comparison. */
 const LEAD = 3_600_000;
 const TRAIL = 900_000;
 const STEPS = 720;
 const REFRESH_SECONDS = 15;
-const MAX_CHARTS = 3;
-/** The metrics that describe a check whose failure names none. */
-const RESPONSE_TIMES = ["duration_ms", "rtt_avg_ms", "latency_ms"];
 /** An unchanged value is stored only every three minutes, so shorter intervals are not gaps. */
 const MIN_GAP_SECONDS = 200;
 
@@ -129,7 +127,7 @@ function RuleChart({ incident, rule }: { incident: Incident; rule: IncidentRule 
   );
 }
 
-/** Returns the metrics that the incident names, or else the response time. Each is the only line of its chart. */
+/** Each metric is the only line of its chart. */
 async function loadMetrics(incident: Incident, resource: Resource, signal: AbortSignal) {
   const period = periodAround(incident);
   // Raw samples show the very result that crossed the threshold.
@@ -139,14 +137,18 @@ async function loadMetrics(incident: Incident, resource: Resource, signal: Abort
     step: step > 0 ? `${step}` : null,
   });
   const { series, warnings } = await get<{ series: Record<string, Line["points"]>; warnings?: string[] }>(path, signal);
-  // A violation reads "METRIC 97 above 90".
-  const violated = Object.keys(series).filter(
-    (name) => incident.title.includes(` ${name} `) && hasCondition(thresholdFor(resource.thresholds, name)),
-  );
-  const names =
-    violated.length > 0 ? violated.slice(0, MAX_CHARTS) : RESPONSE_TIMES.filter((name) => name in series).slice(0, 1);
+  const names = incidentMetrics(incident.title, resource, series);
   const maxGap = Math.max(MIN_GAP_SECONDS, (3 * (parseDuration(resource.interval) ?? 0)) / 1000, 1.5 * step);
   return { period, warnings, charts: names.map((name): [Line] => [{ name, points: series[name] ?? [], maxGap }]) };
+}
+
+/** A `log` check retains only its last matches, so they belong to an incident only while that is open. */
+function LastMatches({ id }: { id: string }) {
+  const path = `${INFRASTRUCTURE}/resources/${encodeSegment(id)}/details?consistency=stale`;
+  const query = useQuery<ResourceDetails>(path, REFRESH_SECONDS);
+  const lines = ({ tables }: ResourceDetails) =>
+    tables.map(({ name, rows }) => <pre key={name}>{rows.map((cells) => cells.join("  ")).join("\n")}</pre>);
+  return <QueryView query={query}>{lines}</QueryView>;
 }
 
 function ResourceHistory({ incident, resource }: { incident: Incident; resource: Resource }) {
@@ -196,6 +198,7 @@ function ResourceHistory({ incident, resource }: { incident: Incident; resource:
           </div>
         )}
       </QueryView>
+      {"log" in resource.check && !incident.ended_at && <LastMatches id={resource.resource_id} />}
     </>
   );
 }
