@@ -273,6 +273,12 @@ impl State {
         let what = match action.as_str() {
             "AssumeRole" => between(&body, "RoleArn=", "&").unwrap_or_default().to_owned(),
             "GetMetricData" => body.matches("MetricName").count().to_string(),
+            // Go's SDK writes the keys of a CBOR map in random order.
+            "ListMetrics" => {
+                let mut bytes = request.body.to_vec();
+                bytes.sort_unstable();
+                bytes.escape_ascii().to_string()
+            }
             _ => body,
         };
         let account = self.issued.get(request.credential()).map_or("", |(_, account)| account);
