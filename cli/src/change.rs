@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use api_types::changes::{ChangeListView, ChangeRecordView, NewChange};
+use api_types::changes::{
+    ChangeListView, ChangeRecordView, MAX_DESCRIPTION_BYTES, MAX_TITLE_BYTES, NewChange,
+};
 use clap::{Args, Subcommand};
 use model::{Millis, ResourceId, WallTime};
 use serde_json::json;
@@ -10,7 +12,7 @@ use serde_json::json;
 use crate::{
     actions::start::retry,
     args::selector,
-    client::{Client, query_of},
+    client::{Client, RESOURCES, query_of},
     error::{CliError, Verdict},
     output::{Output, note},
     rows::{decode, names},
@@ -23,8 +25,8 @@ use crate::{
 const CHANGES: [&str; 3] = ["api", "v1", "changes"];
 /// The API's maximum.
 const PAGE_SIZE: usize = 1_000;
-/// Long enough for an election, so that one does not fail a pipeline.
-const RETRY_TIMEOUT: Duration = Duration::from_secs(10);
+/// Three times the wait for a commit, so that an election or a broken link does not fail a pipeline.
+const RETRY_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// `bellwether change`.
 #[derive(Debug, Subcommand)]
@@ -51,7 +53,7 @@ pub enum ChangeCommand {
 /// `bellwether change create`.
 #[derive(Debug, Args)]
 pub struct CreateArgs {
-    /// One line that describes the change
+    /// Title of the change; further lines, as in a commit message, become its description
     title: String,
     /// Labels of the resources that it concerns [default: all]
     #[arg(short = 'l', long, value_parser = selector)]
@@ -126,13 +128,14 @@ async fn create(mut args: CreateArgs, client: &Client, output: &Output) -> Resul
         Err(CliError::Api(response)) if response.status == 403 => {}
         other => other?,
     }
+    let (title, description) = split_message(&args.title, args.description.as_deref());
     let change = NewChange {
-        title: args.title,
+        title,
         selector: args.selector,
         resource_id: args.resource.map(|id| id.to_string()),
         kind: args.kind,
-        description: args.description,
-        url: args.url,
+        description,
+        url: args.url.filter(|url| !url.is_empty()),
         at: args.at.map(|at| at.to_string()),
     };
     let body = json!(change);
@@ -143,6 +146,15 @@ async fn create(mut args: CreateArgs, client: &Client, output: &Output) -> Resul
     };
     let json = retry(RETRY_TIMEOUT, send).await?;
     let stored: ChangeRecordView = decode(&json)?;
+    if change.selector.is_some() {
+        let query = query_of([("labels", change.selector), ("limit", Some("1".to_owned()))]);
+        // Only a hint, which a reporter may not read.
+        if client.list(&RESOURCES, &[], &query, 1).await.is_ok_and(|found| found.is_empty()) {
+            note(
+                "no resource has these labels; the change applies to series and alerts that have them",
+            );
+        }
+    }
     let line =
         format!("Recorded change {} for {} at {}", stored.id, target(&stored), local(&stored.at));
     output.show(&json, |_| vec![stored.id.clone()], |_| printable(&line) + "\n")
@@ -189,4 +201,35 @@ async fn list(mut args: ListArgs, client: &Client, output: &Output) -> Result<()
 fn target(change: &ChangeRecordView) -> &str {
     let named = change.resource_id.as_deref().or(change.selector.as_deref());
     named.filter(|text| !text.is_empty()).unwrap_or("everything")
+}
+
+/// Returns the title and the description. No commit message may fail a pipeline, so both are cut to their limits.
+fn split_message(message: &str, description: Option<&str>) -> (String, Option<String>) {
+    let message = message.trim();
+    let (title, body) = message.split_once('\n').unwrap_or((message, ""));
+    let title = cut(&title.replace(char::is_control, " "), MAX_TITLE_BYTES);
+    let rest = cut(&format!("{}\n{body}", description.unwrap_or_default()), MAX_DESCRIPTION_BYTES);
+    (title, Some(rest).filter(|text| !text.is_empty()))
+}
+
+fn cut(text: &str, max_bytes: usize) -> String {
+    let text = text.trim();
+    if text.len() <= max_bytes {
+        return text.to_owned();
+    }
+    format!("{}…", &text[..text.floor_char_boundary(max_bytes - '…'.len_utf8())])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn any_commit_message_gives_a_valid_title() {
+        assert_eq!(split_message("Fix\tcart\n", None), ("Fix cart".to_owned(), None));
+        let message = format!("{}\r\n\r\nIt was empty.\r\n", "é".repeat(200));
+        let (title, description) = split_message(&message, None);
+        assert!(title.len() <= MAX_TITLE_BYTES && title.ends_with("é…"), "{title}");
+        assert_eq!(description.unwrap(), "It was empty.");
+    }
 }

@@ -1,7 +1,7 @@
 //! `POST /api/v1/changes`.
 
 use api_types::{
-    changes::{ChangeRecordView, NewChange},
+    changes::{ChangeRecordView, MAX_DESCRIPTION_BYTES, MAX_TITLE_BYTES, NewChange},
     problem::ProblemView,
 };
 use axum::{Json, http::StatusCode};
@@ -9,7 +9,6 @@ use changes::{Change, CreateError, INVENTORY, RETENTION, Target};
 use model::{
     Millis, ResourceId, WallTime,
     decode::{self, Fields},
-    outcome::MAX_REASON,
     selector::Selector,
 };
 use raft::Consistency;
@@ -31,7 +30,6 @@ use crate::{
 const DEFAULT_KIND: &str = "deployment";
 /// With these limits, a quota holds over 1,500 of the largest changes.
 const MAX_KIND_BYTES: usize = 32;
-const MAX_DESCRIPTION_BYTES: usize = 2_000;
 const MAX_FIELD_BYTES: usize = 1_024;
 /// Time by which a client's clock may be ahead, as in Kerberos.
 const MAX_CLOCK_SKEW: Millis = Millis::from_secs(300);
@@ -136,10 +134,8 @@ fn read(fields: &mut Fields<'_>) -> Request {
 }
 
 fn title(value: &Value) -> Result<String, String> {
-    match decode::text(MAX_REASON)(value)?.trim() {
-        "" => Err("expected a title, found only spaces".to_owned()),
-        title => Ok(title.to_owned()),
-    }
+    let trimmed = value.as_str().map(|text| Value::from(text.trim()));
+    decode::text(MAX_TITLE_BYTES)(trimmed.as_ref().unwrap_or(value))
 }
 
 fn kind(value: &Value) -> Result<String, String> {
@@ -154,7 +150,12 @@ fn kind(value: &Value) -> Result<String, String> {
 }
 
 fn selector(value: &Value) -> Result<Selector, String> {
-    decode::body(MAX_FIELD_BYTES)(value)?.parse::<Selector>().map_err(|error| error.to_string())
+    let text = decode::body(MAX_FIELD_BYTES)(value)?;
+    // A pipeline's unset variable must not show its change to every team.
+    if text.trim().is_empty() {
+        return Err("is empty; omit it for a change that concerns everything".to_owned());
+    }
+    text.parse::<Selector>().map_err(|error| error.to_string())
 }
 
 /// The dashboard shows it as a link to every viewer, so it must be no script and have no password.

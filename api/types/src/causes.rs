@@ -18,7 +18,7 @@ pub struct CausesView {
     /// Start of the period that was searched for changes.
     #[schema(format = DateTime)]
     pub from: String,
-    /// End of that period. The changes of an incident end earlier, at its start.
+    /// End of that period. The changes of an incident end at its start, except for related ones in `/api/v1/changes`.
     #[schema(format = DateTime)]
     pub to: String,
     /// Ids of up to 20 resources that show the symptom. Empty if the request concerns no particular resource.

@@ -5,6 +5,11 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+/// Maximum length of a title, as for the reason of a resource.
+pub const MAX_TITLE_BYTES: usize = 300;
+/// Maximum length of a description: about 25 lines of a commit message.
+pub const MAX_DESCRIPTION_BYTES: usize = 2_000;
+
 /// A change to record. Without `selector` and `resource_id`, it concerns everything in the caller's scope.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
@@ -13,7 +18,7 @@ pub struct NewChange {
     #[schema(min_length = 1, max_length = 300, examples("Deploy shop 1.4.2"))]
     pub title: String,
     /// Label selector of the resources that it concerns. The caller's own selector is added.
-    #[schema(format = "label-selector", max_length = 1024, examples("team=shop"))]
+    #[schema(format = "label-selector", min_length = 1, max_length = 1024, examples("team=shop"))]
     pub selector: Option<String>,
     /// The one resource that it concerns, instead of `selector`.
     #[schema(pattern = "^[A-Za-z0-9._:@-]{1,200}$")]

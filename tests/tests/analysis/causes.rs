@@ -188,6 +188,14 @@ async fn an_incident_has_its_deployment_and_the_scraped_counter_that_jumped() ->
     let changes = lines(&found["changes"], &["related", "summary"]);
     assert!(changes[0].starts_with("true Deploy (job=shop)"), "{found}");
     assert!(changes.iter().any(|one| one.starts_with("false Deploy (job=bank)")), "{found}");
+
+    for job in ["shop", "bank"] {
+        node.cli_via_socket(&["change", "create", "Roll back", "-l", &format!("job={job}")])?;
+    }
+    let later = causes(&client, &format!("incident={}", found["incident"])).await?;
+    let summaries = lines(&later["changes"], &["summary"]);
+    assert!(summaries[1].starts_with("Roll back (job=shop)"), "{later}");
+    assert_eq!(summaries.len(), changes.len() + 1, "{later}");
     Ok(())
 }
 

@@ -62,6 +62,8 @@ async fn invalid_changes_are_rejected() -> Result<()> {
         ("title", "two\nlines", 400),
         ("kind", "inventory", 400),
         ("selector", "team in (", 400),
+        ("selector", "", 400),
+        ("title", "Deploy\n", 201),
         ("url", "javascript:alert(1)", 400),
         ("at", "1999-01-01T00:00:00Z", 422),
         ("at", "9999-01-01T00:00:00Z", 422),

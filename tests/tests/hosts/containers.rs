@@ -83,7 +83,23 @@ async fn follow_a_deployment(engine: &Engine, monitor: &Monitor, is_podman: bool
     let client = monitor.node.client();
     let stored = json!([client.list("").await?, client.events(WEB, 0).await?]).to_string();
     ensure!(!stored.contains(SECRET), "{stored}");
-    Ok(())
+    roll_out(engine, monitor).await
+}
+
+/// Another image is a rollout, which the earlier replacement of `web` was not.
+async fn roll_out(engine: &Engine, monitor: &Monitor) -> Result<()> {
+    engine.cli("tag busybox localhost/cart:2").await?;
+    engine.cli("run --detach --name cart --stop-timeout 0 busybox sleep 1000").await?;
+    monitor.expect("container:local:cart", "HEALTHY", "").await?;
+    engine.cli("rm --force cart").await?;
+    engine.cli("run --detach --name cart localhost/cart:2 sleep 1000").await?;
+    eventually("one rollout is recorded", WAIT_TIMEOUT, async || {
+        let list = monitor.node.client().get("/api/v1/changes").await?.json();
+        let title = list["items"][0]["title"].as_str().unwrap_or_default();
+        ensure!(title.ends_with(" to localhost/cart:2") && list["items"][1].is_null(), "{list}");
+        Ok(())
+    })
+    .await
 }
 
 async fn lose_the_daemon(engine: &mut Engine, monitor: &Monitor) -> Result<()> {

@@ -42,11 +42,18 @@ async fn integration_kubernetes_a_workload_is_down_with_its_only_node_and_its_ro
     let causes = format!("causes?resource_id=deployment:test:shop:web&from={}", WallTime(now()));
     web["spec"]["replicas"] = 3.into();
     web["spec"]["template"]["spec"]["containers"][0]["image"] = "web:2".into();
+    web["spec"]["paused"] = true.into();
     plane.api().apply(&web).await?;
-    until(&causes, &["replicas changed from 2 to 3", "image changed from ", " to web:2"]).await?;
+    until(&causes, &["replicas changed from 2 to 3"]).await?;
+    let resumed = WallTime(now());
+    web["spec"]["paused"] = false.into();
+    plane.api().apply(&web).await?;
+    until(&causes, &["image changed from ", " to web:2"]).await?;
     eventually("the rollout is recorded once", WAIT_TIMEOUT, async || {
         let list = node.client().get("/api/v1/changes").await?.json();
         ensure!(list["items"][0]["kind"] == "rollout" && list["items"][1].is_null(), "{list}");
+        let at = list["items"][0]["at"].as_str().and_then(WallTime::parse_rfc3339);
+        ensure!(at >= Some(resumed), "{list}");
         Ok(())
     })
     .await

@@ -198,12 +198,18 @@ impl<'a> Changes<'a> {
 
     /// Returns the changes to list, and the number of all.
     pub(super) fn into_views(mut self) -> (Vec<RecordedChangeView>, usize) {
-        self.all.retain(|change| change.earliest_time() <= self.period.changes_to);
+        let is_later = |change: &Change<'_>| change.earliest_time() > self.period.changes_to;
+        // A pipeline may record its deployment only when it has finished, and a rollback explains a recovery.
+        self.all.retain(|change| !is_later(change) || (change.related && change.stored.is_some()));
         let total = self.all.len();
-        self.all.sort_by_key(|change| (!change.related, change.kind, Reverse(change.at)));
+        self.all.sort_by_key(|change| {
+            (!change.related, change.kind, is_later(change), Reverse(change.at))
+        });
         self.all.truncate(MAX_CHANGES);
         // A flapping check must not push a rollout off the screen.
-        self.all.sort_by_key(|one| (!one.related, one.kind >= ChangeKind::Health, Reverse(one.at)));
+        self.all.sort_by_key(|one| {
+            (!one.related, one.kind >= ChangeKind::Health, is_later(one), Reverse(one.at))
+        });
         let view = |Change { at, kind, resource_id, summary, related, stored }: Change<'_>| {
             RecordedChangeView {
                 at: WallTime(at).to_string(),

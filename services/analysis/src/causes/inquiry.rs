@@ -143,7 +143,11 @@ impl Inquiry {
 
     fn stored_changes(&self) -> Vec<Change> {
         let mut visibility = Visibility::new(&self.shards, self.scope.selector());
-        let all = newest_first(&self.shards, WallTime(self.period.from)..=WallTime(self.period.to));
+        let end = match &self.subject {
+            Subject::Incident(incident) => incident.ended.map_or(WallTime::MAX, |ended| ended.wall),
+            Subject::Resource(_) | Subject::Everything => WallTime(self.period.to),
+        };
+        let all = newest_first(&self.shards, WallTime(self.period.from)..=end);
         all.filter(|one| one.kind != INVENTORY && visibility.includes(one)).collect()
     }
 

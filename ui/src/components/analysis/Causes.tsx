@@ -1,11 +1,10 @@
 import { Link } from "wouter";
-import type { Causes as CausesData, ChangeList, RecordedChange, SimilarIncident, Suspect } from "../../api/schemas";
-import { useQuery } from "../../api/useQuery";
+import type { Causes as CausesData, RecordedChange, SimilarIncident, Suspect } from "../../api/schemas";
 import { formatDuration, formatTimestamp } from "../../base/format";
 import { buildUrl, resourcePage } from "../../base/url";
-import { ChangeTable, ChangeTitle } from "../changes/ChangeTable";
+import { ChangeTitle } from "../changes/ChangeTable";
 import { ResourceLink } from "../health";
-import { Badge, type Column, Hint, QueryView, Table } from "../layout";
+import { Badge, type Column, Hint, Table } from "../layout";
 import { periodParams } from "../timeRange";
 import { withCode } from "../withCode";
 import { ShowMore } from "./parts";
@@ -70,34 +69,15 @@ function SuspectItem({
   );
 }
 
-interface Props {
-  causes: CausesData;
-  /** The start and end of an incident. */
-  began?: string;
-  ended?: string | null;
-}
-
-/** A rollback, for example, or a deployment that its pipeline recorded only when it had finished. */
-function LaterChanges({ causes, began, ended }: Props) {
-  const path = buildUrl("/api/v1/changes", { from: began, to: ended, resource_id: causes.resources });
-  const query = useQuery<ChangeList>(path, 15);
-  if (!query.failure && !query.data?.items.length) return null;
-  return (
-    <>
-      <h3>Changes during the incident</h3>
-      <QueryView query={query}>{(list) => <ChangeTable list={list} />}</QueryView>
-    </>
-  );
-}
-
-/** Shows recorded changes, then the suspects, then similar incidents. */
-export function Causes({ causes, began, ended }: Props) {
+/** Shows recorded changes, then the suspects, then similar incidents. `began` is the start of an incident. */
+export function Causes({ causes, began }: { causes: CausesData; began?: string }) {
   const { changes, total_changes: total, suspects, similar, notes } = causes;
   const period = `${formatTimestamp(causes.from)} and ${formatTimestamp(began ?? causes.to)}`;
   const time = ({ at }: RecordedChange) =>
     began ? (
       <time dateTime={at} title={formatTimestamp(at)}>
-        {formatDuration(Date.parse(began) - Date.parse(at))} before
+        {formatDuration(Math.abs(Date.parse(began) - Date.parse(at)))}{" "}
+        {Date.parse(at) > Date.parse(began) ? "after" : "before"}
       </time>
     ) : (
       formatTimestamp(at)
@@ -115,7 +95,6 @@ export function Causes({ causes, began, ended }: Props) {
           />
         )}
       </ShowMore>
-      {began && <LaterChanges causes={causes} began={began} ended={ended} />}
       {suspects.length > 0 && <h3>Suspects</h3>}
       {suspects.length > 0 && (
         <ol className="suspects">

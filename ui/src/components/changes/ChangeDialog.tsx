@@ -10,7 +10,7 @@ export default function ChangeDialog({ resourceId, close }: { resourceId: string
     await write("POST", "/api/v1/changes", {
       title: field("title"),
       resource_id: resourceId,
-      selector: resourceId ? null : field("selector").replace(/,\s*$/, ""),
+      selector: resourceId ? null : field("selector").replace(/,\s*$/, "") || null,
       kind: field("kind") || null,
       at: field("at") ? new Date(field("at")).toISOString() : null,
       url: field("url") || null,

@@ -109,7 +109,7 @@ function WhatChanged({ incident: { id, started_at, ended_at } }: Props) {
   );
   return (
     <Card title="What changed before?">
-      <QueryView query={query}>{(causes) => <Causes causes={causes} began={started_at} ended={ended_at} />}</QueryView>
+      <QueryView query={query}>{(causes) => <Causes causes={causes} began={started_at} />}</QueryView>
     </Card>
   );
 }

@@ -87,6 +87,13 @@ impl Kind for Deployment {
         replicas::affects_referrers(previous, now, |one| one.replicas())
     }
 
+    /// An edit of a paused Deployment rolls out only when it is resumed.
+    fn carry_over(&mut self, previous: &Self) {
+        if self.spec.paused {
+            self.spec.template.runtime.clone_from(&previous.spec.template.runtime);
+        }
+    }
+
     fn runtime(&self) -> Option<Box<Runtime>> {
         self.spec.template.runtime.clone()
     }
