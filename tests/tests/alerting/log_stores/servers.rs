@@ -49,7 +49,7 @@ async fn check_incident(site: &Site, kind: &str, expr: &str) -> Result<()> {
 async fn count(client: &Client, store: &str, query: &str) -> Result<Value> {
     let url = Url::parse_with_params("form:", [("query", query), ("interval", "30m")])?;
     let path = format!("log-stores/{store}/counts?{}", url.query().unwrap_or_default());
-    Ok(read(client, &path).await?[0]["value"].take())
+    Ok(read(client, &path).await?[0]["value"].clone())
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -136,7 +136,9 @@ async fn integration_logs_another_node_queries_the_store_if_the_leader_cannot() 
         })
         .await?;
         for client in cluster.clients() {
-            assert_eq!(count(&client, "main", LOGQL).await?, "7");
+            // A former leader has seen all nodes fail, and then tries only one peer for each request.
+            let query = || count(&client, "main", LOGQL);
+            assert_eq!(eventually("a peer sends the query", WAIT_TIMEOUT, query).await?, "7");
         }
         Ok(())
     })
