@@ -15,6 +15,9 @@ use serde_json::{Value, json};
 
 use crate::simulated::{WAIT_TIMEOUT, declare, shows};
 
+/// The address of syslog listeners. `free_port` holds the UDP port on 127.0.0.1 as its reservation.
+const LISTENER: &str = "127.0.0.3";
+
 fn append(path: &Path, text: &str) -> Result<()> {
     Ok(File::options().create(true).append(true).open(path)?.write_all(text.as_bytes())?)
 }
@@ -58,7 +61,7 @@ async fn a_team_reads_the_logs_of_its_agent_but_not_those_of_a_node_or_another_t
         "team=shop",
         "t",
     ])?)?;
-    let listen = format!("127.0.0.1:{}", free_port()?);
+    let listen = format!("{LISTENER}:{}", free_port()?);
     let senders = json!(["127.0.0.0/24", {"from": "127.0.0.2", "selector": "team=bank"}]);
     let allow = json!({"files": [file], "syslog": {"listen": listen, "senders": senders}});
     let agent = start_agent(&node, &allow)?;

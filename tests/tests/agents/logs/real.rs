@@ -23,7 +23,7 @@ use rand::RngExt;
 use serde_json::json;
 use tokio::{net::TcpStream, time::interval};
 
-use super::{append, counted, on_agent, start_agent};
+use super::{LISTENER, append, counted, on_agent, start_agent};
 use crate::simulated::{WAIT_TIMEOUT, declare, shows};
 
 /// The name of a log, and its directives for logrotate.
@@ -194,7 +194,7 @@ async fn integration_logs_syslog_arrives_from_logger_and_through_an_rsyslog_rela
     let client = node.client();
     let port = free_port()?;
     // A connection to any loopback address comes from 127.0.0.1, so `logger` counts as a relay too.
-    let syslog = json!({"listen": format!("127.0.0.1:{port}"), "senders": ["*", "0.0.0.0/0"], "relays": ["127.0.0.1"]});
+    let syslog = json!({"listen": format!("{LISTENER}:{port}"), "senders": ["*", "0.0.0.0/0"], "relays": ["127.0.0.1"]});
     let mut agent = start_agent(&node, &json!({ "syslog": syslog }))?;
     for (id, devices) in
         [("service:all", json!(["*", "0.0.0.0/0"])), ("service:sw1", json!(["sw1"]))]
@@ -204,7 +204,7 @@ async fn integration_logs_syslog_arrives_from_logger_and_through_an_rsyslog_rela
     }
     for flags in ["--udp --rfc3164", "--udp --rfc5424", "--tcp --rfc3164", "--tcp --octet-count"] {
         let mut logger = Command::new("logger");
-        logger.args(["--server", "127.0.0.1", "--port", &port.to_string()]);
+        logger.args(["--server", LISTENER, "--port", &port.to_string()]);
         run(logger.args(flags.split(' ')).arg("port down"))?;
     }
     assert_eq!(counted(&client, "service:all", 4).await?, 4);
@@ -214,12 +214,12 @@ async fn integration_logs_syslog_arrives_from_logger_and_through_an_rsyslog_rela
     let relay_port = free_port()?;
     let settings = agent.dir().join("rsyslog.conf");
     let forward = format!(
-        r#"module(load="imtcp") input(type="imtcp" address="127.0.0.1" port="{relay_port}")
-        action(type="omfwd" target="127.0.0.1" port="{port}" protocol="tcp")
+        r#"module(load="imtcp") input(type="imtcp" address="{LISTENER}" port="{relay_port}")
+        action(type="omfwd" target="{LISTENER}" port="{port}" protocol="tcp")
         "#
     );
     fs::write(&settings, forward)?;
-    let listens = async |port: u16| TcpStream::connect(("127.0.0.1", port)).await.is_ok();
+    let listens = async |port: u16| TcpStream::connect((LISTENER, port)).await.is_ok();
     agent.process()?.until_ready(WAIT_TIMEOUT, || listens(port)).await?;
     let mut command = tools.command("bin/rsyslogd");
     command
@@ -229,7 +229,7 @@ async fn integration_logs_syslog_arrives_from_logger_and_through_an_rsyslog_rela
         .arg(tools.0.join("libraries/rsyslog"));
     let mut relay = Process::start("rsyslogd", &mut command, &agent.dir().join("rsyslog.log"))?;
     relay.until_ready(WAIT_TIMEOUT, || listens(relay_port)).await?;
-    let mut device = std::net::TcpStream::connect(("127.0.0.1", relay_port))?;
+    let mut device = std::net::TcpStream::connect((LISTENER, relay_port))?;
     for number in 0..1_000 {
         writeln!(device, "<11>Mar  1 10:00:00 sw{} lacp: {number} port down", number % 2)?;
     }
