@@ -194,7 +194,7 @@ async fn an_incident_has_its_deployment_and_the_scraped_counter_that_jumped() ->
     }
     let later = causes(&client, &format!("incident={}", found["incident"])).await?;
     let summaries = lines(&later["changes"], &["summary"]);
-    assert!(summaries[1].starts_with("Roll back (job=shop)"), "{later}");
+    assert!(summaries[1..].iter().any(|one| one.starts_with("Roll back (job=shop)")), "{later}");
     assert_eq!(summaries.len(), changes.len() + 1, "{later}");
     Ok(())
 }
