@@ -153,8 +153,11 @@ impl Planner<'_> {
             // A job may write the same few lines to a new file on every run.
             let is_distinctive =
                 entry.role == Role::Rotated || record.mark.offset >= HASHED_BYTES as u64;
+            let is_its_copy = |other: &Record| other.is_copy && other.mark == record.mark;
             match relation {
                 Relation::Successor | Relation::SuccessorOfCopy => is_distinctive,
+                // Its complete copy is known, so a shorter file with the same header is a later generation.
+                Relation::ShortCopy if records.iter().any(is_its_copy) => false,
                 Relation::ShortCopy => live.is_some_and(|one| one.stamp.file == record.stamp.file),
                 Relation::CopyOfLive => false,
             }
@@ -193,7 +196,11 @@ impl Planner<'_> {
         if end != Mark::of(live, end.offset)? {
             return Ok(Decision::Unknown);
         }
+        // A mark within the first line, such as after its date, would match other files too.
+        let is_fragment =
+            (1..HASHED_BYTES as u64).contains(&end.offset) && !head(entry)?.contains(&b'\n');
         Ok(match of_live {
+            _ if is_fragment => Decision::Wait,
             Decision::Resume(index) if self.records[*index].mark.offset >= end.offset => {
                 Decision::Counted(end)
             }
