@@ -46,7 +46,7 @@ async fn integration_kubernetes_only_annotated_pods_are_scraped_at_their_annotat
         "relabel_configs": [{"action": "labelmap", "regex": "__meta_kubernetes_pod_label_(.+)"}]});
     let selecting = json!({"job_name": "selected", "scrape_interval": "1s", "metrics_path": "/own",
         "resource_sd_configs": [{"selector": "own=cart", "port": port.parse::<u16>()?}]});
-    let source = json!({"name": "prod", "kubeconfig": plane.kubeconfig(User::Admin, None)?});
+    let source = json!({"name": "prod", "kubeconfig_file": plane.kubeconfig(User::Admin, None)?});
     let history = json!({"scrape_configs": [job, selecting]});
     let sections = format!(
         "history: {history}\nsources: [{{ kubernetes: {source} }}]\ntargets: {{ allow: [127.0.0.1] }}"
