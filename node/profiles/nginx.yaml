@@ -23,13 +23,14 @@ resources:
         for: 1m
         reason: nginx is stopped, hung or out of connections, or its status page has moved
         remedy: Check that it runs, search its error log for worker_connections, and try the --nginx.scrape-uri.
-      # Drops come in bursts, which the long window joins into one alert. It has no `for`, so that it continues the
-      # alert of `down`. The counters differ by one while a worker accepts a connection.
+      # Drops come in bursts, which the long window joins into one alert. The counters differ by one while a worker
+      # accepts a connection, and by more if one evaluation reads them from different scrapes.
       - name: dropped
         expr: >-
           100 * (increase(nginx_connections_accepted[10m]) - increase(nginx_connections_handled[10m]) >= 5)
           / increase(nginx_connections_accepted[10m])
         critical: "> $dropped_percent"
+        for: 1m
         optional: true
         reason: 'nginx ran out of connections, and dropped {{ $value | printf "%.0f" }}% of the new ones in 10 minutes'
         remedy: Raise worker_connections and worker_rlimit_nofile, and look for a slow upstream that keeps them open.
