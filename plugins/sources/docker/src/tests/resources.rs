@@ -13,12 +13,15 @@ fn replica(id: &str, service: &str, number: u32) -> Value {
 }
 
 #[test]
-fn a_deployment_changes_nothing_and_a_removal_deletes_the_resource_later() {
+fn a_deployment_changes_only_the_runtime_and_a_removal_deletes_the_resource_later() {
     let (mut scene, old, mut new) =
         (Scene::new(), replica("a1", "web", 1), replica("b2", "web", 1));
     new["Names"] = json!(["/0123456789ab_shop-web-1"]);
     scene.list(&[&old]);
-    assert_eq!(scene.list(&[&old, &new]), []);
+    let mut expected = scene.resource("shop:web:1").clone();
+    expected.spec.runtime.as_mut().unwrap().container_id = new["Id"].as_str().map(str::to_owned);
+    assert_eq!(scene.list(&[&old, &new]).len(), 1);
+    assert_eq!(scene.resource("shop:web:1"), &expected);
     assert_eq!(scene.list(&[&new]), []);
     scene.list(&[]);
     scene.wait(9);
