@@ -180,7 +180,6 @@ export function Alerting(props: StepProps) {
         />
         {!props.isExporter && (
           <>
-            {" "}
             <Fields {...resourceFields(props, "alerting")} />
             <ResourcePicker
               label="Depends on"
