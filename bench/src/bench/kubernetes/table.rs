@@ -42,7 +42,7 @@ pub(super) fn outcome(measured: &Measured, missing: Option<&Missing>) -> Outcome
             delay.alone.quantile_ms(0.99)
         })
         .target(Target::AtMost(1_000.0)),
-        delay("the same beside 200 updates/s, p99", |delay| delay.under_churn.quantile_ms(0.99))
+        delay("the same beside 200 offered/s, p99", |delay| delay.under_churn.quantile_ms(0.99))
             .target(Target::AtMost(1_000.0)),
     ];
     let not_run = |row: Row| match missing {

@@ -54,11 +54,15 @@ impl Change {
     }
 }
 
-/// Updates pods for the measurement window. Returns the number of updates.
-pub(super) async fn make(plan: &Plan, cluster: &Cluster, change: Change) -> Result<f64> {
+async fn offer(plan: &Plan, cluster: &Cluster, change: Change) -> Result<Load> {
     let clients = (0..CLIENTS).map(|n| Updates::new(cluster, n, change)).collect();
     let span = plan.span(WINDOW);
-    let load = drive(clients, Pace::Open(UPDATES_PER_SECOND), Duration::ZERO, span).await?;
+    drive(clients, Pace::Open(UPDATES_PER_SECOND), Duration::ZERO, span).await
+}
+
+/// Updates pods for the measurement window. Returns the number of updates.
+pub(super) async fn make(plan: &Plan, cluster: &Cluster, change: Change) -> Result<f64> {
+    let load = offer(plan, cluster, change).await?;
     ensure!(
         load.kept_up > 0.9,
         "the API server accepted only a fraction of {} of the updates",
@@ -75,7 +79,8 @@ pub(super) async fn visibility_delay(
     address: &str,
 ) -> Result<Delay> {
     let alone = watch_updates(plan, cluster, address).await?;
-    let churn = make(plan, cluster, Change::Readiness);
+    // The API server may fall behind both loads, which then counts as our delay.
+    let churn = offer(plan, cluster, Change::Readiness);
     let (under_churn, _) = tokio::try_join!(watch_updates(plan, cluster, address), churn)?;
     Ok(Delay { alone, under_churn })
 }
