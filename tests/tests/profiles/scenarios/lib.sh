@@ -22,9 +22,9 @@ stays_healthy() { step stays_healthy; }
 pages_once() { step pages_once "$1"; }
 recovers() { step recovers; }
 
-# Repeats a command until it succeeds, for at most two minutes.
+# Repeats a command until it succeeds, for at most five minutes.
 retry() {
-    local deadline=$((SECONDS + 120))
+    local deadline=$((SECONDS + 300))
     until "$@"; do
         [ "$SECONDS" -lt "$deadline" ] || { echo "timed out: $*" && return 1; }
         sleep 0.2

@@ -19,8 +19,12 @@ CONF
 
 client() { exec pulsar-client "$scenarios/pulsar_traffic.py" "$1" >>clients.log; }
 
-# Arguments: the method, the path, the body.
-admin() { request -X "$1" "http://127.0.0.1:8080/admin/v2/$2" -H 'Content-Type: application/json' -d "${3:-}"; }
+# Arguments: the path, the body. A conflict means that an attempt which timed out has succeeded.
+create() {
+    local status
+    status=$(request -X PUT "http://127.0.0.1:8080/admin/v2/$1" -H 'Content-Type: application/json' -d "${2:-}" \
+        --write-out '%{http_code}') || [ "$status" = 409 ]
+}
 
 pulsar zookeeper "$PWD/zookeeper" 2181 &
 retry java -cp "$jars" org.apache.pulsar.PulsarClusterMetadataSetup --cluster standalone \
@@ -32,8 +36,8 @@ pulsar broker 6650 8080 --only-broker metadataStoreUrl=zk:127.0.0.1:2181 statsUp
     maxUnackedMessagesPerSubscription=500 numHttpServerThreads=8 allowAutoTopicCreation=true &
 retry request http://127.0.0.1:8000/metrics
 retry request http://127.0.0.1:8080/admin/v2/brokers/ready
-retry admin PUT persistent/public/default/orders/partitions 2
-retry admin PUT persistent/public/default/orders/subscription/billing
+retry create persistent/public/default/orders/partitions 2
+retry create persistent/public/default/orders/subscription/billing
 client consume &
 consumer=$!
 monitor http://127.0.0.1:8080/metrics/ http://127.0.0.1:8000/metrics
