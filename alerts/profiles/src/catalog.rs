@@ -30,6 +30,8 @@ pub struct Job {
     pub profile: String,
     /// The team that the job belongs to.
     pub scope: Scope,
+    /// True if its series may have other values than their target, through `honor_labels` or relabeling.
+    pub overrides_labels: bool,
 }
 
 /// The profiles of one configuration.

@@ -68,9 +68,14 @@ impl World {
     fn new(adjustments: &[Value], job_scope: &str) -> Self {
         let (mut catalog, problems) = decode(&[adjustments, &[profile()][..]].concat());
         assert!(problems.is_empty(), "{problems:?}");
-        catalog
-            .jobs
-            .insert("j".into(), Job { profile: "auto".into(), scope: job_scope.parse().unwrap() });
+        catalog.jobs.insert(
+            "j".into(),
+            Job {
+                profile: "auto".into(),
+                scope: job_scope.parse().unwrap(),
+                overrides_labels: false,
+            },
+        );
         let directory = tempfile::tempdir().unwrap();
         let labels = Labels::of([("job", "j"), ("instance", "a"), ("team", "shop")]);
         let page =
@@ -162,6 +167,19 @@ impl World {
             .values()
             .filter(|row| row.health.status() != Healthy && row.health.cause().is_none());
         all.map(|row| row.report.spec.id.as_str()).collect()
+    }
+}
+
+#[test]
+fn the_series_of_another_team_with_the_same_job_and_instance_do_not_count() {
+    let mut world = World::healthy();
+    for (team, expected) in [("data", Healthy), ("", Critical)] {
+        let labels = world.targets[0].labels.with("team", team).with(series::NAME, "mq_up");
+        let mut batch = Batch::default();
+        batch.push_float(&labels, world.now.0, 0.0);
+        world.store.append(&batch);
+        world.run(2, &[]);
+        assert_eq!(world.row(SERVER).health.status(), expected, "{team}");
     }
 }
 

@@ -38,6 +38,8 @@ pub struct Settings {
     pub analysis: analyzer::Settings,
     /// The service profiles, and the jobs that ask for them.
     pub profiles: Arc<Catalog>,
+    /// Security findings and their exceptions.
+    pub findings: Arc<findings::Settings>,
     /// The public status pages.
     pub status_pages: Vec<status::StatusPage>,
     /// The links to logs and traces.
@@ -90,6 +92,7 @@ pub fn keys(actions: Key) -> Vec<Key> {
     vec![
         Key::new("history", ValueType::Object(history::KEYS), history),
         analyzer::KEY,
+        findings::KEY,
         status::StatusPage::KEY,
         dashboard::KEY,
         profiles::KEY,
@@ -204,6 +207,7 @@ impl Decoder<'_> {
             alerts: Arc::new(self.alerts(&table, context, &history)),
             actions: actions::decode(&table, context, self.build.actions).into(),
             analysis: analyzer::Settings::decode(&table),
+            findings: Arc::new(findings::Settings::decode(&table)),
             status_pages: status::StatusPage::decode_all(&table),
             profiles: Arc::new(catalog(&mut root, &document, &history, problems)),
             links: config::links::decode(&table),
@@ -290,7 +294,11 @@ fn catalog(
                 None => problems.report("/history", format!("the job {name}: {reason}")),
             }
         }
-        let job = profiles::Job { profile: profile.to_owned(), scope: scope.clone() };
+        let job = profiles::Job {
+            profile: profile.to_owned(),
+            scope: scope.clone(),
+            overrides_labels: history.overrides_target_labels(name),
+        };
         catalog.jobs.insert(name.to_owned(), job);
     }
     catalog

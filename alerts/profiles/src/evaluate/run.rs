@@ -12,7 +12,7 @@ use super::{
     Context, Inputs, Round, describe,
     judge::{Judge, Verdict},
     label,
-    targets::{Origin, TargetKey, Targets, value, vector, within_jobs},
+    targets::{Origin, TargetKey, Targets, value, vector, within_targets},
     tracked::{Finding, Tracked},
 };
 use crate::{INSTANCE, JOB, plan::Application, profile::Kind, rule::Rule};
@@ -179,8 +179,8 @@ impl Run {
         let scope = if application.is_pushed {
             application.scope.clone()
         } else {
-            let own = targets.all.iter().filter(|(_, one)| one.is_for(application));
-            within_jobs(&application.scope, own.map(|(key, _)| key))
+            let own = targets.all.values().filter(|one| one.is_for(application));
+            within_targets(&application.scope, own)
         };
         let bounds = targets.bounds(context.inputs, scope);
         if context.is_refresh {

@@ -21,6 +21,8 @@ use crate::{INSTANCE, JOB, Plan, plan::Application};
 const SCRAPE_DELAY: Millis = Millis::from_secs(15);
 /// The age of an exporter's own timestamps, such as those of a Collector that flushes once a minute.
 const TIMESTAMP_LAG: Millis = Millis::from_secs(60);
+/// Each selector lists this many values of a label at most, which covers the members of a cluster.
+const MAX_LISTED_VALUES: usize = 64;
 
 static UP: LazyLock<Query> = LazyLock::new(|| Query::parse("up").expect("it is valid"));
 static SCRAPED_AT: LazyLock<Query> =
@@ -57,6 +59,8 @@ pub(super) struct Target {
     pub(super) interval: Millis,
     pub(super) parents: Vec<ResourceId>,
     pub(super) state: ScrapeState,
+    /// See [`crate::Job::overrides_labels`].
+    overrides_labels: bool,
 }
 
 impl Target {
@@ -118,6 +122,7 @@ impl Targets {
                     interval: *interval,
                     parents: parents.clone(),
                     state: ScrapeState::NotScraped,
+                    overrides_labels: plan.jobs[job].overrides_labels,
                 });
             }
         }
@@ -141,6 +146,7 @@ impl Targets {
                 interval: inputs.push_interval,
                 parents: Vec::new(),
                 state: ScrapeState::NotScraped,
+                overrides_labels: true,
             });
         }
         Ok(())
@@ -150,7 +156,7 @@ impl Targets {
         if self.all.is_empty() {
             return Ok(());
         }
-        let bounds = self.bounds(inputs, within_jobs(&plan.scope, self.all.keys()));
+        let bounds = self.bounds(inputs, within_targets(&plan.scope, self.all.values()));
         let times = vector(inputs, &SCRAPED_AT, &bounds)?;
         let times: HashMap<_, _> = times.iter().map(|one| (&one.labels, value(one))).collect();
         for series in vector(inputs, &UP, &bounds)? {
@@ -190,11 +196,35 @@ impl Targets {
     }
 }
 
-/// Narrows a scope to the jobs of these targets.
-pub(super) fn within_jobs<'a>(scope: &Scope, keys: impl Iterator<Item = &'a TargetKey>) -> Scope {
-    let jobs: BTreeSet<_> = keys.map(|key| &key.job).collect();
-    let requirement = Requirement::In(JOB.to_owned(), jobs.into_iter().cloned().collect());
-    Scope::new(&Selector::from(requirement).and(scope.selector()))
+/// Narrows a scope to the series of these targets. Their `job` is not enough, because another team may use it too.
+pub(super) fn within_targets<'a>(
+    scope: &Scope,
+    targets: impl Iterator<Item = &'a Target>,
+) -> Scope {
+    let targets: Vec<_> = targets.collect();
+    let values_of = |name: &str| -> BTreeSet<&str> {
+        targets.iter().map(|target| target.labels.get(name)).collect()
+    };
+    let one_of = |name: &str, values: BTreeSet<&str>| {
+        let values = values.into_iter().map(str::to_owned).collect();
+        Selector::from(Requirement::In(name.to_owned(), values))
+    };
+    let mut selector = one_of(JOB, values_of(JOB)).and(scope.selector());
+    if let Some(first) = targets.first()
+        && !targets.iter().any(|target| target.overrides_labels)
+    {
+        // A scope cannot express a label that it would rename.
+        let names = first.labels.iter().map(|(name, _)| name);
+        for name in names.filter(|name| *name != JOB && series::label_name(name) == *name) {
+            let mut values = values_of(name);
+            if values.len() <= MAX_LISTED_VALUES && !values.contains("") {
+                // A recording rule may have aggregated the label away.
+                values.insert("");
+                selector = selector.and(&one_of(name, values));
+            }
+        }
+    }
+    Scope::new(&selector)
 }
 
 pub(super) fn vector(

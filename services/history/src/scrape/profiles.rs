@@ -14,6 +14,13 @@ impl Settings {
             .iter()
             .filter_map(|job| Some((job.name.as_str(), job.profile.as_deref()?, &job.scope)))
     }
+
+    /// Returns true if the series of a job may have other label values than their target.
+    #[must_use]
+    pub fn overrides_target_labels(&self, name: &str) -> bool {
+        let job = self.scrape_configs.iter().find(|job| job.name == name);
+        job.is_some_and(|job| job.honor_labels || !job.metric_relabel.is_empty())
+    }
 }
 
 impl History {
