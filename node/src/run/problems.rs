@@ -111,7 +111,7 @@ fn describe(problem: Problem, node: &str, region: Option<&str>) -> NodeProblem {
         }
         // Without labels, so that all symptoms on all nodes are one alert.
         Problem::ExternalStore { reason } => NodeProblem {
-            alert: "BellwetherExternalHistoryFailing".to_owned(),
+            alert: pager::STORE_ALERT.to_owned(),
             summary: "the external metric store is failing, so alerts from its metrics may be late"
                 .to_owned(),
             subjects: vec![format!("{reason:.300}")],

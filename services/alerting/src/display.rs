@@ -12,6 +12,8 @@ use model::{CheckSpec, Owner, Resource, ResourceId};
 const TARGET_KEYS: [&str; 5] = ["url", "address", "host", "name", "server"];
 /// An agent has the name of its host, and a source often that of its cluster. Only the id tells them apart.
 const QUALIFYING_PREFIXES: [&str; 2] = ["agent:", "source:"];
+/// The id of the source whose resources come from service profiles.
+pub(crate) const PROFILE_SOURCE: &str = "source:profiles";
 
 /// Returns the words for a resource in a notification or report.
 ///
@@ -31,7 +33,7 @@ pub fn name(resource: &Resource) -> String {
 }
 
 pub(crate) fn is_of_profile(resource: &Resource) -> bool {
-    matches!(&resource.identity.owner, Owner::Source(source) if source == "source:profiles")
+    matches!(&resource.identity.owner, Owner::Source(source) if source == PROFILE_SOURCE)
 }
 
 /// Replaces the ids in a text with the names that people gave. `lookup` must find only resources that the reader may see.

@@ -25,7 +25,7 @@ use model::{
 pub(crate) use redaction::prepare_for_receiver;
 use representatives::{RecipientCache, Selection};
 
-use crate::Settings;
+use crate::{STORE_ALERT, Settings, display::PROFILE_SOURCE};
 
 const MINUTE: Millis = Millis::from_secs(60);
 /// Minimum pending time of a resource with a parent, in case the parent is the cause and its failure is detected later.
@@ -90,12 +90,12 @@ impl HealthAlerts {
             let mut wanted = BTreeSet::new();
             for row in rows.iter().filter(is_alerted).chain(unchecked) {
                 let key = (row.id().clone(), outage_level(row).is_some());
-                let state = (
-                    row.status(),
-                    row.state.health.reason(),
-                    causes.take(row),
-                    resources.is_upgraded,
-                );
+                let mut effect = causes.take(row);
+                if is_reported_by_store(row, dispatcher) {
+                    effect.suppression = Some(format!("{STORE_ALERT} reports its cause"));
+                }
+                let state =
+                    (row.status(), row.state.health.reason(), effect, resources.is_upgraded);
                 let unchanged = cached.remove(&key).filter(|(input, id)| {
                     Arc::ptr_eq(&input.spec, &row.spec)
                         && input.state == state
@@ -212,6 +212,14 @@ fn is_reported_by_source(row: &Resource, resources: &ResourceView<'_>, now: Now)
             row.state.health_since.since(since) < MAX_SOURCE_LEAD
         }
     })
+}
+
+/// Returns true for the source of profiles while the external store, which it reads, has an alert of its own.
+fn is_reported_by_store(row: &Resource, dispatcher: &Dispatcher) -> bool {
+    row.id().as_str() == PROFILE_SOURCE
+        && dispatcher
+            .alerts_of(Dispatcher::SELF_ALERTS)
+            .any(|alert| alert.active.is_some() && alert.label("alertname") == STORE_ALERT)
 }
 
 /// Returns the source that reports the health of a resource.

@@ -37,6 +37,7 @@ mod uptime;
 use std::{collections::BTreeSet, io, panic::resume_unwind, sync::Arc, time::Duration};
 
 use alerts::Dispatcher;
+pub use external_store::STORE_ALERT;
 pub use health::unconfirmed::CheckResult;
 use history::History;
 pub use incidents::{CheckedRequest, IncidentError};

@@ -106,3 +106,19 @@ fn an_alert_with_the_labels_of_an_outage_does_not_block_it() {
     sim.set("db", Critical);
     assert!(sim.run(20)[0].alerts[0].1.is_outage());
 }
+
+#[test]
+fn the_source_of_profiles_pages_only_if_the_external_store_does_not() {
+    let mut sim = Simulation::new(json!({"receivers": [chat("chat")]}));
+    sim.set("profiles", Warning);
+    let mut source = sim.rows.remove(&id("profiles")).unwrap();
+    Arc::make_mut(&mut Arc::make_mut(&mut source).spec).id = ResourceId::of_source("profiles");
+    sim.rows.insert(source.id().clone(), source);
+
+    let mut store = sim.settings.self_alert(crate::STORE_ALERT, "warning", &[], String::new());
+    store.pending_for = Millis::from_secs(60);
+    sim.dispatcher.raise(Dispatcher::SELF_ALERTS, vec![store], Millis(0), sim.now);
+    assert!(!sim.lines(600).concat().contains("source:profiles"));
+    sim.dispatcher.raise(Dispatcher::SELF_ALERTS, Vec::new(), Millis(0), sim.now);
+    assert!(sim.lines(600).concat().contains("+source:profiles:warning"));
+}
