@@ -43,6 +43,8 @@ fn resources(api: &ApiState, omitted: &mut Vec<String>) -> Vec<Value> {
     // The resources of an enrolment follow their agent.
     let mut rows: Vec<_> =
         rows.filter(|row| row.identity.owner == Owner::Api && declared_in(row).is_none()).collect();
+    // The cluster declares this source for as long as a job needs it.
+    rows.retain(|row| row.spec.check.kind() != profiles::SOURCE || !row.spec.labels.is_empty());
     rows.sort_by(|a, b| a.id().cmp(b.id()));
     let mut exported = Vec::new();
     for row in rows {
