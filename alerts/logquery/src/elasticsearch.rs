@@ -74,6 +74,12 @@ struct Hit {
 #[derive(Deserialize)]
 struct Aggregations<Key> {
     groups: Option<Groups<Key>>,
+    analyzed: Option<Matches>,
+}
+
+#[derive(Deserialize)]
+struct Matches {
+    doc_count: u64,
 }
 
 #[derive(Deserialize)]
@@ -165,6 +171,10 @@ pub(crate) fn request(search: &Search<'_>, operation: Operation) -> Result<Reque
     for (number, filter) in search.scope.iter().enumerate() {
         body["aggs"][format!("scope{number}")] = json!({"value_count": {"field": filter.field}});
     }
+    let tests: Vec<_> = search.scope.iter().flat_map(matches_if_analyzed).collect();
+    if !tests.is_empty() {
+        body["aggs"]["analyzed"] = json!({"filter": {"bool": {"should": tests}}});
+    }
     let range = json!({"gte": from.0, "lt": search.to.0, "format": "epoch_millis"});
     let own = [json!({"query_string": {"query": query}}), json!({"range": {time: range}})];
     let filters = search.scope.iter().chain(&search.selection.groups).map(condition);
@@ -174,6 +184,13 @@ pub(crate) fn request(search: &Search<'_>, operation: Operation) -> Result<Reque
         content_type: "application/json".to_owned(),
         body: body.to_string(),
     })
+}
+
+/// With `fielddata`, aggregations do work on text. Unlike a keyword, it also matches a value with added punctuation.
+fn matches_if_analyzed(filter: &Filter) -> impl Iterator<Item = Value> {
+    let field = filter.field.as_str();
+    let queries = filter.values.iter().map(|value| format!("{value} !"));
+    queries.map(move |query| json!({"match": {field: {"query": query, "lenient": true}}}))
 }
 
 fn condition(filter: &Filter) -> Value {
@@ -205,6 +222,12 @@ impl<Key: serde::de::DeserializeOwned> Response<Key> {
         }
         if response.timed_out {
             return Err(Error::partial("the search timed out"));
+        }
+        let analyzed = response.aggregations.as_ref().and_then(|all| all.analyzed.as_ref());
+        if analyzed.is_some_and(|found| found.doc_count > 0) {
+            let detail =
+                "a field of the scope has the type `text`; name a keyword in the store's `fields`";
+            return Err(Error::Query(detail.to_owned()));
         }
         Ok(response)
     }

@@ -58,7 +58,7 @@ impl Route {
             *self.0.lock() = State::Direct;
             return send_from(shared, me, request).await.map_err(|failure| failure.to_string());
         }
-        let nodes = self.0.lock().candidates(me, peers);
+        let nodes = self.0.lock().candidates(me, peers, R::OVERLAP);
         let head_start = self.head_start(shared, nodes[0], request).boxed();
         let attempt = |node| send_from(shared, node, request).boxed();
         match race(&nodes, R::OVERLAP, head_start, attempt).await {
@@ -103,15 +103,20 @@ impl Route {
 
 impl State {
     /// Returns the nodes to try, in order. There must be a peer.
-    fn candidates(&mut self, me: NodeId, peers: Vec<NodeId>) -> Vec<NodeId> {
+    fn candidates(&mut self, me: NodeId, peers: Vec<NodeId>, overlap: Overlap) -> Vec<NodeId> {
         if matches!(self, Self::Moved { probing, .. } if probing.is_finished()) {
             *self = Self::Direct;
         }
         let first = match *self {
             Self::Direct => me,
             Self::Moved { peer, .. } => peer,
-            // The peers take turns, so that an overloaded server is not flooded.
-            Self::Down { requests } => return vec![me, peers[requests % peers.len()]],
+            // The peers take turns, so that an overloaded server is not flooded. A user's query is not repeated, so it
+            // gets both peers of a cluster of three.
+            Self::Down { requests } => {
+                let count = if overlap == Overlap::AfterFailedProbe { 2 } else { 1 };
+                let in_turn = peers.iter().copied().cycle().skip(requests % peers.len());
+                return [me].into_iter().chain(in_turn.take(peers.len().min(count))).collect();
+            }
         };
         let others = [me].into_iter().chain(peers).filter(|node| *node != first);
         [first].into_iter().chain(others).take(MAX_ATTEMPTS).collect()
@@ -170,7 +175,7 @@ mod tests {
     use super::*;
 
     fn candidates(state: &mut State) -> Vec<NodeId> {
-        state.candidates(NodeId(1), vec![NodeId(2), NodeId(3)])
+        state.candidates(NodeId(1), vec![NodeId(2), NodeId(3)], Overlap::AfterFailure)
     }
 
     #[tokio::test(start_paused = true)]
@@ -189,5 +194,8 @@ mod tests {
             state.record_failure();
             assert_eq!(candidates(&mut state), [1, peer].map(NodeId));
         }
+        let peers = vec![NodeId(2), NodeId(3)];
+        let for_query = state.candidates(NodeId(1), peers, Overlap::AfterFailedProbe);
+        assert_eq!(for_query, [1, 3, 2].map(NodeId));
     }
 }

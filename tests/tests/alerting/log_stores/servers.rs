@@ -112,6 +112,14 @@ async fn integration_logs_opensearch_counts_a_teams_lines_and_a_mistake_is_not_z
         let outcome = format!("{:?}", count(&site.shop, "main", "error | count").await);
         ensure!(outcome.contains(expected), "{key}: {outcome}");
     }
+
+    let mapping = json!({"properties": {"owner": {"type": "text", "fielddata": true}}});
+    server.request(Method::PUT, "/logs-1/_mapping", mapping).await?;
+    let mut store = valid;
+    store["fields"] = json!({"team": "owner"});
+    let site = Site::start(&json!([store]), &json!([])).await?;
+    let outcome = format!("{:?}", count(&site.shop, "main", "error | count").await);
+    ensure!(outcome.contains("has the type `text`"), "{outcome}");
     Ok(())
 }
 
@@ -136,9 +144,7 @@ async fn integration_logs_another_node_queries_the_store_if_the_leader_cannot() 
         })
         .await?;
         for client in cluster.clients() {
-            // A former leader has seen all nodes fail, and then tries only one peer for each request.
-            let query = || count(&client, "main", LOGQL);
-            assert_eq!(eventually("a peer sends the query", WAIT_TIMEOUT, query).await?, "7");
+            assert_eq!(count(&client, "main", LOGQL).await?, "7");
         }
         Ok(())
     })
