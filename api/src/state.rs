@@ -96,6 +96,8 @@ pub struct Hooks {
     pub agents: Option<hub::Hub>,
     /// The action service. Without it, its routes return 404.
     pub actions: Option<actions::Actions>,
+    /// Security findings. Without them, their routes return 404.
+    pub findings: Option<findings::Findings>,
     /// Files of the web UI; may be empty.
     pub pages: Pages,
     /// The public status pages.
@@ -131,6 +133,8 @@ pub struct Access {
     pub session_lifetime: Option<Millis>,
     /// True if applying a configuration and granting the admin role need a second admin.
     pub require_approval: bool,
+    /// True if every call that needs credentials is logged.
+    pub access_log: bool,
     /// Age at which personal data is deleted. If `None`, it is not deleted by age.
     pub personal_data_retention: Option<Duration>,
 }
@@ -197,6 +201,7 @@ impl Default for Hooks {
             analyzer: None,
             agents: None,
             actions: None,
+            findings: None,
             pages: &[],
             status_pages: StatusPages::default(),
             links: Links::default(),

@@ -1,9 +1,12 @@
-//! Resource templates that a source fills in with the fields of a message, such as `${metadata.cluster_name}`.
+//! Resource templates that a source fills in with the fields of a message or item, such as `${metadata.cluster_name}`.
 //!
 //! Invariant: a field only ever becomes part of a string, in a key that describes the resource or names its target. It
 //! cannot add a key, or select a file, a command or a secret.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::IpAddr,
+};
 
 use model::{
     Kinds, Labels, ResourceId, ResourceSpec,
@@ -123,11 +126,20 @@ impl Renderer {
                 let keys = DESCRIPTIVE.join(", ");
                 return Err(format!("variables are allowed only in {keys}, url, address and host"));
             }
-            let (name, rest) = part.split_once('}').ok_or("a variable has no closing `}`")?;
+            let (variable, rest) = part.split_once('}').ok_or("a variable has no closing `}`")?;
+            let (name, value) = match variable.split_once(":-") {
+                Some((name, default)) => {
+                    let value = variables(name).filter(|value| !value.is_empty());
+                    (name, value.or_else(|| Some(default.to_owned())))
+                }
+                None => (variable, variables(variable)),
+            };
             let field = || format!("the field `{}`", display_key(name));
-            let value = variables(name).ok_or_else(|| format!("{} is missing", field()))?;
+            let mut value = value.ok_or_else(|| format!("{} is missing", field()))?;
             if is_target && !is_word(&value) {
-                return Err(format!("{} must be a name of A-Z a-z 0-9 . _ -", field()));
+                value = ip_address(&value, pointer).ok_or_else(|| {
+                    format!("{} must be a name of A-Z a-z 0-9 . _ -, or an IP address", field())
+                })?;
             }
             filled.extend([value.as_str(), rest]);
         }
@@ -185,6 +197,14 @@ pub(crate) fn has_variable(template: &Value) -> bool {
 fn is_word(text: &str) -> bool {
     text.starts_with(|c: char| c.is_ascii_alphanumeric())
         && text.chars().all(|c| c.is_ascii_alphanumeric() || "._-".contains(c))
+}
+
+/// Formats an IP address for the target at `pointer`, without the prefix length that inventories add.
+fn ip_address(text: &str, pointer: &str) -> Option<String> {
+    let with_length = text.split_once('/').filter(|(_, length)| length.parse::<u8>().is_ok());
+    let address: IpAddr = with_length.map_or(text, |(address, _)| address).parse().ok()?;
+    let needs_brackets = address.is_ipv6() && !pointer.ends_with("/host");
+    Some(if needs_brackets { format!("[{address}]") } else { address.to_string() })
 }
 
 fn each_string(value: &mut Value, pointer: &str, each: &mut dyn FnMut(&str, &mut String)) {

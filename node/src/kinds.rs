@@ -30,6 +30,7 @@ pub(crate) const CHECKS: &[CheckKind] = &[
     source_docker::KIND,
     source_gpu::KIND,
     source_snmp::KIND,
+    source_inventory::KIND,
     probing::profile_source::KIND,
     #[cfg(feature = "kafka")]
     source_kafka::KIND,

@@ -4,6 +4,7 @@
 //! list endpoint merges them by time. The export endpoint returns one log as stored, so that it can be verified
 //! independently.
 
+mod access_log;
 mod attempts;
 mod rejections;
 mod retention;
@@ -24,6 +25,7 @@ use crate::{
     headers::Stamp,
     query::{Query, boolean, number},
 };
+pub(crate) use access_log::log_access;
 pub(crate) use attempts::AttemptQueue;
 pub(crate) use rejections::{AUDITED_ERRORS, AuditedCall, audited_guard};
 

@@ -12,8 +12,8 @@ use axum::{
 use model::access::{AccessRight, Role};
 
 use super::{
-    AccessScope, Call, Caller, KEEP_TOKEN, Peer, Principal, Requirement, Throttle, session,
-    sign_in::Cookie, token,
+    AccessScope, Call, Caller, KEEP_TOKEN, Peer, Principal, Requirement, Throttle, log_access,
+    session, sign_in::Cookie, token,
 };
 use crate::{
     error::{ApiError, Kind},
@@ -31,6 +31,7 @@ pub(crate) async fn guard(
     next: Next,
 ) -> Response {
     let admitted = authorize(&api, call, request.headers(), request.extensions()).await;
+    log_access(&api, call, &request, admitted.as_ref().err());
     match admitted.and_then(|caller| Ok((api.rate_limits().acquire_call(&caller)?, caller))) {
         Ok((_share, caller)) => {
             request.extensions_mut().insert(caller);

@@ -23,7 +23,7 @@ use super::{
     message_timeout::MessageTimeoutBody,
 };
 use crate::{
-    access::{AUDITED_ERRORS, AuditedCall, Caller, QuotaPermit, authorize},
+    access::{AUDITED_ERRORS, AuditedCall, Caller, QuotaPermit, authorize, log_access},
     error::{ApiError, Kind},
     headers::{IDEMPOTENCY_KEY, IdempotencyKey},
     layer::{acquire_request_permit, check_host},
@@ -103,7 +103,9 @@ async fn admit_and_run(api: ApiState, mut request: Request, next: Next) -> Respo
     // Unknown methods are passed on to the router, which rejects them.
     let (mut caller, call) = (Caller::default(), call_of(request.uri().path()));
     if let Some(call) = call {
-        match authorize(&api, call, request.headers(), request.extensions()).await {
+        let admitted = authorize(&api, call, request.headers(), request.extensions()).await;
+        log_access(&api, call, &request, admitted.as_ref().err());
+        match admitted {
             Ok(found) => caller = found,
             Err(error) => return status_response(error.into()),
         }

@@ -1,11 +1,15 @@
 //! Limits the number of resources that a caller with a selector can declare.
 
-use model::ResourceSpec;
+use std::{collections::BTreeMap, sync::Arc};
+
+use model::{Owner, Resource, ResourceSpec};
 
 use crate::{
     error::{ApiError, Kind},
     state::ApiState,
 };
+
+const INVENTORY: &str = "inventory";
 
 /// Fails if these declarations add resources beyond a quota. A team that is over its quota can still edit what it has.
 pub(super) fn check(
@@ -17,15 +21,23 @@ pub(super) fn check(
     let (shards, active) = (api.shards(), configuration.latest());
     for (scope, max) in active.settings.history.quotas.resources(&api.caller().scope().team()) {
         let is_counted = |spec: &ResourceSpec| scope.selector().matches(&spec.labels);
-        let is_new = |spec: &&&ResourceSpec| {
-            !shards.local_resource(&spec.id).is_some_and(|stored| is_counted(&stored.spec))
-        };
-        let added = specs.iter().filter(is_new).count().saturating_sub(removed);
+        let mut added = 0;
+        for spec in specs {
+            let stored = shards.local_resource(&spec.id).filter(|stored| is_counted(&stored.spec));
+            let is_kept = stored.as_ref().is_some_and(|stored| stored.spec.check == spec.check);
+            if spec.check.kind() == INVENTORY && reserved(spec) == 0 && !is_kept {
+                let detail = format!("is required, because {scope} has a quota of {max} resources");
+                return Err(ApiError::invalid_at("/check/inventory/max_resources", detail));
+            }
+            let before = stored.map_or(0, |stored| 1 + reserved(&stored.spec));
+            added += (1 + reserved(spec)).saturating_sub(before);
+        }
+        let added = added.saturating_sub(removed);
         if added == 0 {
             continue;
         }
         let all = shards.shard_ids().flat_map(|shard| shards.resources(shard));
-        let present = all.filter(|row| is_counted(&row.spec)).count();
+        let present = usage(all.filter(|row| is_counted(&row.spec)));
         if present + added > max {
             let detail = format!(
                 "{scope} has {present} resources, so {added} more would exceed its quota of {max}; delete some, or ask \
@@ -35,4 +47,27 @@ pub(super) fn check(
         }
     }
     Ok(())
+}
+
+/// Returns the number of resources that a source may declare later, when there is no caller to reject.
+fn reserved(spec: &ResourceSpec) -> usize {
+    if spec.check.kind() != INVENTORY {
+        return 0;
+    }
+    spec.check.document()["max_resources"].as_u64().map_or(0, |max| max as usize)
+}
+
+/// Counts the resources, and the unused part of each source's reservation.
+fn usage(rows: impl Iterator<Item = Arc<Resource>>) -> usize {
+    let rows: Vec<_> = rows.collect();
+    let reservations = rows.iter().map(|row| (row.id().as_str(), reserved(&row.spec)));
+    let mut unused: BTreeMap<_, _> = reservations.filter(|(_, count)| *count > 0).collect();
+    for row in &rows {
+        if let Owner::Source(source) = &row.identity.owner
+            && let Some(count) = unused.get_mut(source.as_str())
+        {
+            *count = count.saturating_sub(1);
+        }
+    }
+    rows.len() + unused.values().sum::<usize>()
 }

@@ -43,6 +43,11 @@ pub(super) const KEY: Key = Key::new(
             "Make applying or rolling back the configuration, and granting the admin role, wait for a second admin.",
         ),
         Key::new(
+            "access_log",
+            ValueType::Bool,
+            "Write each call that needs credentials, including reads, to the node's log.",
+        ),
+        Key::new(
             "personal_data_retention",
             ValueType::Duration(DAY, DAY.times(3_650)),
             "Age at which personal data is deleted. By default it is not deleted by age.",
@@ -160,6 +165,7 @@ pub(super) fn decode(
         proxy: table.table("proxy").and_then(|proxy| decode_proxy(&proxy, resolve_path)),
         session_lifetime: table.get("session_lifetime"),
         require_approval: table.value("require_approval"),
+        access_log: table.value("access_log"),
         personal_data_retention: retention.map(Millis::as_duration),
     };
     Some(Auth { access, calls_per_second: table.written("calls_per_second") })

@@ -1,5 +1,6 @@
 //! End-to-end tests that can run in parallel.
 
+mod access_log;
 mod backup;
 mod bad_input;
 mod clients;
@@ -10,6 +11,7 @@ mod crate_graph;
 mod grpcurl;
 mod guards;
 mod heartbeats;
+mod inventory;
 mod lifecycle;
 mod maintenance;
 mod manual;

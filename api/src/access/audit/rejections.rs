@@ -131,7 +131,7 @@ impl ApiState {
 }
 
 /// Truncates a path or a message, and hides a token that was pasted in place of its id.
-fn redact(text: &str) -> String {
+pub(super) fn redact(text: &str) -> String {
     let is_secret = |segment: &str| {
         segment.contains("bwa1_")
             || segment.split(|c: char| !c.is_ascii_alphanumeric()).any(|w| w.len() > MAX_WORD_LEN)

@@ -27,6 +27,8 @@ pub(super) fn check_discovered(scope: &AccessScope, source: &ResourceSpec) -> Re
         "docker" | "gpu" => !source.labels.contains_key(key),
         "snmp" => SNMP_LABELS.contains(key) || key.starts_with("neighbor_"),
         "kafka" => ["infrastructure_id", "infrastructure_type"].contains(key),
+        // Only its templates set labels; see `check_template`.
+        "inventory" => false,
         // Kubernetes and the clouds do not pass on the source's labels. A new kind is not allowed by accident.
         _ => true,
     };

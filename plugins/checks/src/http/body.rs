@@ -169,13 +169,23 @@ pub(super) async fn read(
     response: &mut HttpResponse,
     budget: Budget,
 ) -> Result<RawBody, ProbeError> {
-    let too_large = || ProbeError::failed("body exceeds 1 MiB");
-    if response.content_length().is_some_and(|length| length > MAX_BODY as u64) {
+    read_at_most(response, MAX_BODY >> 20, budget).await
+}
+
+/// Reads the complete body, up to `max_mib` MiB.
+pub(super) async fn read_at_most(
+    response: &mut HttpResponse,
+    max_mib: usize,
+    budget: Budget,
+) -> Result<RawBody, ProbeError> {
+    let max_bytes = max_mib << 20;
+    let too_large = || ProbeError::failed(format!("body exceeds {max_mib} MiB"));
+    if response.content_length().is_some_and(|length| length > max_bytes as u64) {
         return Err(too_large());
     }
     let mut body = Vec::new();
     while let Some(chunk) = next_chunk(response, budget).await? {
-        if body.len() + chunk.len() > MAX_BODY {
+        if body.len() + chunk.len() > max_bytes {
             return Err(too_large());
         }
         body.extend_from_slice(&chunk);

@@ -1,7 +1,7 @@
 //! The HTTP check: sends a request, follows redirects, and validates the response. The kinds that build on its
 //! requests are submodules: [`steps`], [`grpc`] and [`websocket`].
 //!
-//! Invariant: a response never uses more than 300 KiB for its head and 1 MiB for its body, even after decompression.
+//! Invariant: a check's response uses at most 300 KiB for its head and 1 MiB for its body, even after decompression.
 
 mod body;
 mod charset;
@@ -55,10 +55,10 @@ use self::{
     sniff::Version,
 };
 
+use crate::tls::TlsFindings;
 use body::BodyThreads;
 
-pub use self::declared::HttpCheck;
-pub(crate) use self::declared::keys::http_key;
+pub use self::declared::{HttpCheck, keys::http_key};
 
 /// The `http` check kind.
 pub const KIND: CheckKind = CheckKind::of::<Http>();
@@ -82,7 +82,9 @@ impl Prober for Http {
         check_context: CheckContext<'_>,
     ) -> Result<Arc<dyn Probe>, String> {
         let (shared, body_threads) = (Arc::clone(&self.shared), self.body_threads.clone());
-        Ok(Arc::new(HttpProbe::new(shared, body_threads, &check, check_context.origin)?))
+        let mut probe = HttpProbe::new(shared, body_threads, &check, check_context.origin)?;
+        probe.report_findings(check_context, "");
+        Ok(Arc::new(probe))
     }
 }
 
@@ -96,6 +98,7 @@ struct HttpProbe {
     http2: AtomicBool,
     /// The HTTP version of a protocol that works over only one.
     required_version: Option<Version>,
+    findings: Option<Box<TlsFindings>>,
 }
 
 /// The first request of a run, with its secrets authorized and read.
@@ -132,7 +135,15 @@ impl HttpProbe {
             plan,
             http2: AtomicBool::new(false),
             required_version: None,
+            findings: None,
         })
+    }
+
+    /// Assesses the TLS of the server in the check's URL, but not of those that it redirects to.
+    fn report_findings(&mut self, context: CheckContext<'_>, subject: &str) {
+        if self.plan.url.scheme() == "https" {
+            self.findings = TlsFindings::new(&self.shared, context.spec, subject);
+        }
     }
 
     async fn execute(
@@ -217,7 +228,11 @@ impl HttpProbe {
         let elsewhere = AtomicBool::new(false);
         let requester = Requester {
             shared: &self.shared,
-            dialer: self.shared.client.dialer(self.origin),
+            origin: self.origin,
+            findings: self
+                .findings
+                .as_deref()
+                .filter(|_| hop.url.authority() == self.plan.url.authority()),
             trust: &self.plan.trust,
             client: self.plan.client.as_ref().filter(|_| hop.on_configured_host),
             proxy: self.plan.proxy.as_ref(),

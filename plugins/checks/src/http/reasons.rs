@@ -41,7 +41,7 @@ pub(super) fn unexpected_status(
     if matches!(status, 400 | 401 | 403 | 495 | 496) && response.peer().wants_certificate() {
         hint = "; the server requested a client certificate; set client_cert_file";
     }
-    if expected != [StatusRange::SUCCESS] {
+    if !expected.is_empty() && expected != [StatusRange::SUCCESS] {
         let ranges: Vec<_> = expected.iter().take(MAX_RANGES).map(ToString::to_string).collect();
         let more = if expected.len() > MAX_RANGES { ", ..." } else { "" };
         reason.push_str(&format!(", expected {}{more}", ranges.join(", ")));

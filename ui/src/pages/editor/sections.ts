@@ -16,6 +16,8 @@ const COMMON_REQUEST = [
   "name",
   "host",
   "args",
+  "templates",
+  "template_field",
 ];
 /** The keys with which a source finds its system and logs in. */
 const SOURCE_ACCESS = ["targets", "discover", "community_secret", "kubeconfig_secret", "credentials_secret", "socket"];

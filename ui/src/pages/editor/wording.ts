@@ -20,6 +20,7 @@ export const KIND_NAMES: Record<string, string> = {
   exec: "Command or Nagios plugin",
   postgres: "PostgreSQL",
   mysql: "MySQL",
+  inventory: "Inventory (NetBox or a JSON list)",
 };
 
 /** By key, optionally with the kind or key that contains it. */

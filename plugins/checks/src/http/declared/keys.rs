@@ -73,7 +73,7 @@ pub(super) const KEYS: &[Key] = &[
 ];
 
 /// Returns a key of `http` checks, for a kind that shares it. An unknown name is a compile error in a constant.
-pub(crate) const fn http_key(name: &str) -> Key {
+pub const fn http_key(name: &str) -> Key {
     let mut n = 0;
     while !KEYS[n].name.eq_ignore_ascii_case(name) {
         n += 1;
