@@ -114,6 +114,11 @@ impl Identity {
             .map_err(|_| format!("{text:?} is not a valid name for a certificate"))?;
         Ok(Self { text: bare.to_owned(), name })
     }
+
+    /// Returns the name that is sent as SNI; `None` for an IP address.
+    pub fn server_name(&self) -> Option<&str> {
+        if let ServerName::DnsName(name) = &self.name { Some(name.as_ref()) } else { None }
+    }
 }
 
 impl Tls {
@@ -276,6 +281,12 @@ impl Session {
                 (first(), Err(ProbeError::failed(reason)))
             }
         }
+    }
+
+    /// Returns the server's certificate followed by its issuers, as far as the server sent them.
+    pub fn certificates(&self) -> Vec<CertificateDer<'static>> {
+        let chain = self.stream.get_ref().1.peer_certificates().unwrap_or_default();
+        certificate::linked(chain).into_iter().cloned().collect()
     }
 
     /// Returns the negotiated ALPN protocol.

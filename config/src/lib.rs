@@ -51,6 +51,7 @@ pub use resources::declared_id;
 pub use secrets::Secret;
 pub use sinks::Sink;
 pub use sources::declared_source_id;
+pub use text::decode as decode_text;
 pub use thresholds::load_thresholds;
 
 /// The maximum number of values in a configuration, after aliases and templates are expanded.

@@ -9,7 +9,7 @@
 /// # Errors
 ///
 /// The encoding is unsupported. The message gives the line, the likely encoding and the fix.
-pub(crate) fn decode(bytes: Vec<u8>) -> Result<String, String> {
+pub fn decode(bytes: Vec<u8>) -> Result<String, String> {
     const REMEDY: &str = "save the file as UTF-8";
     match *bytes {
         [0, 0, 0xfe, 0xff, ..] | [0xff, 0xfe, 0, 0, ..] => Err(format!("is UTF-32 text; {REMEDY}")),

@@ -20,6 +20,7 @@ pub mod tcp;
 pub mod tls;
 pub mod webhook;
 
+mod assessor;
 mod mysql;
 
 /// Fuzz targets for the responses of targets.
@@ -30,6 +31,7 @@ pub mod fuzzing {
         host::fuzzing::files as host_files, http::fuzzing::answer as http_answer,
         http::grpc::health::fuzz as grpc_health, ntp::packet::fuzz as ntp_reply,
         path::packet::fuzz as path_reply, ports::fuzzing::lists as port_lists,
+        tls::old_protocols::fuzz as tls_hello,
     };
 }
 #[cfg(test)]

@@ -56,6 +56,7 @@ const TARGETS: &[(&str, Property)] = &[
     ("snmp_walk", source_snmp::fuzzing::walk),
     ("sql_literals", databases::fuzzing::sql_literals),
     ("syslog_stream", logs::fuzz_syslog),
+    ("tls_hello", checks::fuzzing::tls_hello),
     ("traceparent", traces::fuzz_traceparent),
 ];
 

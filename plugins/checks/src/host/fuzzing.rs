@@ -18,6 +18,7 @@ use super::{
     sampler::Collector,
     sensors,
     smart::Health,
+    updates::apt_security_updates,
 };
 use crate::{machine::Root, process::script_name, systemd::UnitState};
 
@@ -98,6 +99,7 @@ pub fn files(bytes: &[u8]) {
             assert!(line.starts_with("node_") && value.is_some_and(f64::is_finite), "{line}");
         }
         assert!(candidates(&escape(content)).len() <= text.lines().count());
+        assert!(apt_security_updates(&text).len() <= text.lines().count());
         parse_output(&text);
     }
 }

@@ -31,6 +31,7 @@ mod statvfs;
 #[cfg(test)]
 mod tests;
 mod units;
+mod updates;
 mod volumes;
 
 use std::{cmp::Reverse, collections::BTreeSet, sync::Arc, time::Duration};
@@ -39,7 +40,7 @@ use client::{Budget, ProbeError};
 use futures_util::future::BoxFuture;
 use kit::{
     CheckContext, CheckKind, Probe, ProbeResult, Prober, Shared, conclude,
-    diagnoses::DiagnosisStore,
+    diagnoses::DiagnosisStore, findings::FindingStore,
 };
 use model::{
     Metrics, Miss, Outcome, Policy, ResourceId, Severity, WallTime, details::Details,
@@ -59,8 +60,12 @@ use self::{
     sample::Sample,
     sampler::{Sampler, Timed},
     series::HostSeries,
+    updates::Updates,
 };
-use crate::machine::{Root, require_node};
+use crate::{
+    assessor::Assessor,
+    machine::{Root, require_node},
+};
 
 /// The `host` check kind.
 pub const KIND: CheckKind = CheckKind::of::<Host>();
@@ -70,6 +75,8 @@ pub const KIND: CheckKind = CheckKind::of::<Host>();
 struct Host {
     node: String,
     sampler: Sampler,
+    updates: Arc<Updates>,
+    findings: Option<Arc<dyn FindingStore>>,
     series: Option<Arc<HostSeries>>,
     diagnoses: Option<Arc<dyn DiagnosisStore>>,
 }
@@ -77,10 +84,12 @@ struct Host {
 impl Host {
     fn at(root: Root, shared: &Shared) -> Self {
         let series = shared.series.clone().map(|store| HostSeries::new(store, &shared.node));
-        let sampler = Sampler::new(root, series.is_some());
+        let sampler = Sampler::new(root.clone(), series.is_some());
         Self {
             node: shared.node.clone(),
             sampler,
+            updates: Arc::new(Updates::new(root)),
+            findings: shared.findings.clone(),
             series: series.map(Arc::new),
             diagnoses: shared.diagnoses.clone(),
         }
@@ -107,6 +116,7 @@ impl Prober for Host {
             ignored: Ignored(check.ignore),
             inventory: Mutex::new(None),
             last: Mutex::new(None),
+            assessor: self.findings.clone().map(|store| Assessor::new(store, context.spec, "")),
         }))
     }
 }
@@ -123,6 +133,7 @@ struct HostProbe {
     /// `None` before the first check.
     inventory: Mutex<Option<Inventory>>,
     last: Mutex<Option<Timed>>,
+    assessor: Option<Assessor>,
 }
 
 impl HostProbe {
@@ -134,6 +145,9 @@ impl HostProbe {
         let (at, sample) = budget.run(self.host.sampler.sample(), late).await?;
         if let Some(series) = &self.host.series {
             series.write((&self.id, self.interval), at, &sample);
+        }
+        if let Some(assessor) = &self.assessor {
+            assessor.start_if_due(|| Arc::clone(&self.host.updates).assess());
         }
         *self.last.lock() = Some((at, Arc::clone(&sample)));
         Ok((at, sample))

@@ -5,6 +5,7 @@ mod connections;
 mod faults;
 mod files;
 mod missing;
+mod updates;
 mod writing;
 
 use std::{fs, process::Command};

@@ -2,19 +2,22 @@
 
 use std::{
     net::SocketAddr,
-    sync::atomic::{AtomicBool, Ordering},
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
 };
 
 use client::{
     Budget, Phase, ProbeError,
-    dial::{Dialer, Endpoint, Host},
+    dial::{Endpoint, Host},
     graceful_close::CloseOnDrop,
     timings::Timings,
-    tls::{ClientFiles, Expiry, Identity, Peer, Trust, no_protocol},
+    tls::{ClientFiles, Expiry, Identity, Peer, Session, Trust, no_protocol},
 };
 use hyper::{Request, body::Bytes, header::PROXY_AUTHORIZATION};
 use kit::Shared;
-use model::redact;
+use model::{redact, spec::Origin};
 use tokio::{net::TcpStream, time::Instant};
 use url::Url;
 
@@ -24,6 +27,7 @@ use super::{
     response::HttpResponse,
     sniff::{SniffingStream, Version},
 };
+use crate::tls::TlsFindings;
 
 /// A connection that is ready for a request.
 struct HttpConnection {
@@ -35,8 +39,9 @@ struct HttpConnection {
 /// The connection settings for one request.
 #[derive(Clone, Copy)]
 pub(super) struct Requester<'a> {
-    pub(super) shared: &'a Shared,
-    pub(super) dialer: Dialer<'a>,
+    pub(super) shared: &'a Arc<Shared>,
+    pub(super) origin: Origin,
+    pub(super) findings: Option<&'a TlsFindings>,
     pub(super) trust: &'a Trust,
     pub(super) client: Option<&'a ClientFiles>,
     pub(super) proxy: Option<&'a Proxy>,
@@ -168,7 +173,9 @@ impl Requester<'_> {
         stats: &mut RequestStats,
     ) -> Result<HttpConnection, AttemptError> {
         if url.scheme() != "https" {
-            let (stream, address) = self.dial(url, &mut stats.timings).await?;
+            let (stream, address) =
+                dial(self.shared, self.origin, self.proxy, url, self.budget, &mut stats.timings)
+                    .await?;
             let stream = CloseOnDrop::new(stream);
             return Ok(HttpConnection { stream, peer: Peer::plain(address), version });
         }
@@ -176,7 +183,9 @@ impl Requester<'_> {
         let identity = Identity::new(self.name).map_err(ProbeError::failed)?;
         // Load credentials first, so that an unreadable file causes no connection to the target.
         let credentials = tls.credentials(self.trust, self.client, budget).await?;
-        let connection = self.dial(url, &mut stats.timings).await?;
+        let connection =
+            dial(self.shared, self.origin, self.proxy, url, self.budget, &mut stats.timings)
+                .await?;
         let protocols: &[&[u8]] = match version {
             Version::Http1 => &[b"http/1.1"],
             Version::Http2 => &[b"h2", b"http/1.1"],
@@ -187,8 +196,10 @@ impl Requester<'_> {
                 Err(error) if version == Version::Http1 && error == no_protocol() => {
                     return Err(AttemptError::WrongVersion(Version::Http2));
                 }
-                other => other?,
+                other => other,
             };
+        self.assess(url, &identity, session.as_ref().ok());
+        let session = session?;
         let (expiry, verdict) = session.verify(&credentials, &identity);
         stats.expiry = expiry;
         if let Err(error) = verdict {
@@ -204,26 +215,46 @@ impl Requester<'_> {
         })
     }
 
-    /// Connects to the server, directly or through the proxy.
-    async fn dial(
-        self,
-        url: &Url,
-        timings: &mut Timings,
-    ) -> Result<(TcpStream, SocketAddr), ProbeError> {
-        let endpoint = endpoint(url)?;
-        let Some(proxy) = self.proxy else {
-            return self.dialer.dial(&endpoint, self.budget, timings).await;
-        };
-        // Only IP literals can be checked here; the proxy resolves names.
-        if let Host::Address(ip) = endpoint.host {
-            self.dialer.permit(SocketAddr::new(ip, endpoint.port))?;
-        }
-        if url.scheme() == "http" {
-            return proxy.dial(self.dialer, self.budget, timings).await;
-        }
-        let target = format!("{}:{}", url.host_str().unwrap_or_default(), endpoint.port);
-        proxy.tunnel((self.shared, self.dialer), &target, self.budget, timings).await
+    fn assess(self, url: &Url, identity: &Identity, session: Option<&Session>) {
+        let Some(findings) = self.findings else { return };
+        findings.observe(session, identity, |budget| {
+            let shared = Arc::clone(self.shared);
+            let origin = self.origin;
+            let proxy = self.proxy.cloned();
+            let url = url.clone();
+            async move {
+                let timings = &mut Timings::default();
+                let (stream, _) =
+                    dial(&shared, origin, proxy.as_ref(), &url, budget, timings).await?;
+                Ok(stream)
+            }
+        });
     }
+}
+
+/// Connects to the server, directly or through the proxy.
+async fn dial(
+    shared: &Shared,
+    origin: Origin,
+    proxy: Option<&Proxy>,
+    url: &Url,
+    budget: Budget,
+    timings: &mut Timings,
+) -> Result<(TcpStream, SocketAddr), ProbeError> {
+    let dialer = shared.client.dialer(origin);
+    let endpoint = endpoint(url)?;
+    let Some(proxy) = proxy else {
+        return dialer.dial(&endpoint, budget, timings).await;
+    };
+    // Only IP literals can be checked here; the proxy resolves names.
+    if let Host::Address(ip) = endpoint.host {
+        dialer.permit(SocketAddr::new(ip, endpoint.port))?;
+    }
+    if url.scheme() == "http" {
+        return proxy.dial(dialer, budget, timings).await;
+    }
+    let target = format!("{}:{}", url.host_str().unwrap_or_default(), endpoint.port);
+    proxy.tunnel((shared, dialer), &target, budget, timings).await
 }
 
 /// Returns the host and port of a URL.

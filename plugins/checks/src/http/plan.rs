@@ -48,7 +48,7 @@ const NON_SECRET_HEADERS: [HeaderName; 9] = [
 
 /// The request and assertions of an HTTP check.
 pub(super) struct Plan {
-    url: Url,
+    pub(super) url: Url,
     method: Method,
     pub(super) body: Bytes,
     pub(super) headers: HeaderMap,

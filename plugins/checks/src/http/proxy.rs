@@ -25,6 +25,7 @@ use super::{HttpCheck, exchange::endpoint};
 const MAX_HEAD: usize = 16 * 1024;
 
 /// The address and credentials of a proxy.
+#[derive(Clone)]
 pub(super) struct Proxy {
     endpoint: Endpoint,
     auth: Option<BasicAuth>,

@@ -1,6 +1,8 @@
 //! The TLS check: performs a handshake, verifies the certificate, and reports its expiry.
 
 mod declared;
+mod findings;
+pub(crate) mod old_protocols;
 mod starttls;
 #[cfg(test)]
 mod tests;
@@ -23,6 +25,7 @@ use tokio::time::{Instant, timeout_at};
 use self::starttls::StartTls;
 
 pub use self::declared::TlsCheck;
+pub(crate) use self::findings::TlsFindings;
 
 /// The `tls` check kind.
 pub const KIND: CheckKind = CheckKind::of::<Tls>();
@@ -45,7 +48,9 @@ impl Prober for Tls {
         check: TlsCheck,
         check_context: CheckContext<'_>,
     ) -> Result<Arc<dyn Probe>, String> {
-        Ok(Arc::new(TlsProbe::new(Arc::clone(&self.0), &check, check_context.origin)?))
+        let mut probe = TlsProbe::new(Arc::clone(&self.0), &check, check_context.origin)?;
+        probe.findings = TlsFindings::new(&self.0, check_context.spec, "");
+        Ok(Arc::new(probe))
     }
 }
 
@@ -61,6 +66,7 @@ struct TlsProbe {
     client: Option<ClientFiles>,
     starttls: Option<StartTls>,
     min_days: u32,
+    findings: Option<Box<TlsFindings>>,
 }
 
 impl TlsProbe {
@@ -84,6 +90,7 @@ impl TlsProbe {
             client,
             starttls,
             min_days,
+            findings: None,
         })
     }
 
@@ -116,6 +123,7 @@ impl TlsProbe {
         }
         let tls_settings = (&self.identity, &credentials);
         let handshake = tls.handshake((stream, peer), tls_settings, &[], budget, timings).await;
+        self.assess(handshake.as_ref().ok());
         let session = handshake.map_err(|error| self.with_starttls_hint(error))?;
         put(metrics, "duration_ms", millis(budget.elapsed()));
         let (expiry, verdict) = session.verify(&credentials, &self.identity);
@@ -125,6 +133,24 @@ impl TlsProbe {
         let closed = self.close(session, budget).await;
         verdict.and(closed)?;
         Ok(expiry.map_or_else(Outcome::passed, |expiry| expiry.verdict(self.min_days)))
+    }
+
+    fn assess(&self, session: Option<&Session>) {
+        let Some(findings) = &self.findings else { return };
+        findings.observe(session, &self.identity, |budget| {
+            let client = Arc::clone(&self.shared.client);
+            let endpoint = self.endpoint.clone();
+            let Self { origin, starttls, .. } = *self;
+            async move {
+                let timings = &mut Timings::default();
+                let (mut stream, peer) =
+                    client.dialer(origin).dial(&endpoint, budget, timings).await?;
+                if let Some(protocol) = starttls {
+                    starttls::negotiate(protocol, &mut stream, peer, budget).await?;
+                }
+                Ok(stream)
+            }
+        });
     }
 
     /// Ends the session. The result waits for the server only if it may still reject the client certificate.

@@ -69,7 +69,7 @@ fn file(grpc: u16, mock: &Receiver, yaml: &str) -> Config {
             "scope": format!("team={team}"), "lines": [r#""${labels.team}""#]})
     });
     let yaml = format!("history: {}\n{yaml}", json!({"log_stores": stores}));
-    config(&format!("actions: [{action}]\nanalysis: {{ interval: 1s, cpu_percent: 100 }}\n{yaml}"))
+    config(&format!("findings: {{ enabled: true }}\nactions: [{action}]\nanalysis: {{ interval: 1s, cpu_percent: 100 }}\n{yaml}"))
         .grpc(grpc)
 }
 
@@ -146,6 +146,7 @@ async fn snapshot(team: &Team) -> Result<Vec<(String, Value)>> {
     let mut documents = COLLECTIONS.map(|collection| team.object_path(collection)).to_vec();
     documents.extend([
         "/api/v1/changes".to_owned(),
+        "/api/v1/findings/imports".to_owned(),
         team.object_path("schedules") + "/overrides",
         format!("/api/v1/infrastructure/maintenance/{}", team.object("maintenance")),
         format!("/api/v2/silence/{}", team.assigned.silence),

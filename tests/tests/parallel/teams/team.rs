@@ -8,7 +8,7 @@ use super::{Caller, HOOK, WAIT, hours_from_now, is_notified, items, start_mock, 
 
 pub(super) const RESOURCES: &str = "/api/v1/infrastructure/resources";
 /// The collections below `/api/v1/` in which a team has a named object. An object refers only to earlier ones.
-pub(super) const COLLECTIONS: [&str; 9] = [
+pub(super) const COLLECTIONS: [&str; 10] = [
     "secrets",
     "receivers",
     "schedules",
@@ -17,6 +17,7 @@ pub(super) const COLLECTIONS: [&str; 9] = [
     "status-pages",
     "rule-groups",
     "profiles",
+    "exceptions",
     "scrape-jobs",
 ];
 
@@ -37,6 +38,7 @@ pub(super) struct AssignedIds {
     status_incident: String,
     shift_override: String,
     change: String,
+    import: String,
 }
 
 impl Team {
@@ -76,6 +78,7 @@ impl Team {
             "status-incidents" => vec![self.assigned.status_incident.clone()],
             "overrides" => vec![self.assigned.shift_override.clone()],
             "changes" => vec![self.assigned.change.clone()],
+            "imports" => vec![self.assigned.import.clone()],
             "silence" => vec![self.assigned.silence.clone()],
             "action-runs" => vec![self.assigned.action_run.clone()],
             "clusters" | "cluster" | "cluster_id" => vec![self.object("cluster")],
@@ -132,6 +135,10 @@ impl Team {
             "schedules/{name}/overrides" => json!({"receiver": self.object("receivers"),
                 "from": hours_from_now(1).to_string(), "to": hours_from_now(2).to_string()}),
             "profiles/{name}" => json!({"adjusts": "node", "limits": {"cpu_percent": 50}}),
+            "exceptions/{name}" => json!({"rule": "host-security-updates", "owner": name,
+                "reason": name, "expires": hours_from_now(24).to_string()}),
+            "findings/imports" => json!({"name": name, "resources": [{"address": name, "id": name,
+                "labels": {"cloud": "aws", "account": name}}]}),
             "objectives/{name}" => json!({"target_percent": 99}),
             "dashboards/{name}" | "changes" => json!({"title": name}),
             "status-pages/{name}" => json!({"title": name, "selector": format!("team={name}")}),
@@ -212,7 +219,9 @@ impl Team {
         let silence = self.post("/api/v2/silences", "/api/v2/silences").await?;
         let runs = self.post("actions/{name}/runs", "/api/v1/actions/restart/runs").await?;
         let change = self.post("changes", "/api/v1/changes").await?;
+        let import = self.post("findings/imports", "/api/v1/findings/imports").await?;
         self.assigned = AssignedIds {
+            import: text_of(&import["id"]),
             incidents: Vec::new(),
             silence: text_of(&silence["silenceID"]),
             action_run: text_of(&runs["items"][0]["id"]),

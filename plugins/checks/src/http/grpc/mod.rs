@@ -35,6 +35,7 @@ impl Prober for Grpc {
             context.origin,
         )?;
         http.required_version = Some(Version::Http2);
+        http.report_findings(context, "");
         Ok(Arc::new(GrpcProbe { http, service: check.service }))
     }
 }

@@ -8,7 +8,7 @@ mod step;
 mod validate;
 mod variables;
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use client::{
     Budget,
@@ -41,9 +41,16 @@ impl Prober for Steps {
         context: CheckContext<'_>,
     ) -> Result<Arc<dyn Probe>, String> {
         let Http { shared, body_threads } = &self.0;
+        let mut servers = BTreeSet::new();
         let steps = check.requests().zip(&check.steps).zip(1..).map(|((request, keys), number)| {
             HttpProbe::new(Arc::clone(shared), body_threads.clone(), &request, context.origin)
-                .and_then(|http| Step::new(number, keys, http))
+                .and_then(|mut http| {
+                    let server = http.plan.url.origin().ascii_serialization();
+                    if servers.insert(server.clone()) {
+                        http.report_findings(context, &server);
+                    }
+                    Step::new(number, keys, http)
+                })
                 .map_err(|error| format!("step {number}: {error}"))
         });
         Ok(Arc::new(StepsProbe(steps.collect::<Result<_, _>>()?)))

@@ -59,6 +59,7 @@ impl Prober for WebSocket {
             context.origin,
         )?;
         http.required_version = Some(Version::Http1);
+        http.report_findings(context, "");
         Ok(Arc::new(WebSocketProbe { http, send: check.send, expect: check.expect }))
     }
 }

@@ -1,0 +1,131 @@
+//! The decoded imports, and the join of their vulnerability reports to the images that run.
+//!
+//! Invariant: names are compared only where digests cannot be, because a tag can move to another build.
+
+use std::{collections::HashMap, sync::Arc};
+
+use kit::findings::{
+    Assessment, Verdict,
+    images::{ImageName, RULES},
+};
+use model::{Resource, ResourceType, WallTime, selector::Selector};
+
+use super::{
+    VALID_FOR,
+    stored::{Image, Import},
+    unknown,
+};
+
+/// The first words of the reasons of containers that do not run. One that is restarting retains its findings.
+const NOT_RUNNING: [&str; 4] = ["stopped", "exited", "created", "removed"];
+
+/// All imports.
+#[derive(Default)]
+pub struct Imports {
+    /// The imports, by id.
+    pub all: Vec<Arc<Import>>,
+    /// The reports by [`digest_key`] and [`name_key`].
+    reports: HashMap<String, Vec<Arc<Import>>>,
+    /// The scopes that have any report, in which every image needs one.
+    scopes: Vec<Selector>,
+}
+
+/// Podman omits the algorithm.
+fn digest_key(digest: &str) -> String {
+    digest.trim_start_matches("sha256:").to_owned()
+}
+
+fn name_key(name: ImageName<'_>) -> String {
+    format!("{}:{}", name.repository, name.tag)
+}
+
+impl Imports {
+    pub(super) fn new(all: Vec<Import>) -> Self {
+        let mut index = Self { all: all.into_iter().map(Arc::new).collect(), ..Self::default() };
+        for import in &index.all {
+            let Some(image) = import.content.image() else { continue };
+            let names = image.references.iter().map(|text| ImageName::of(text));
+            let keys = names.map(|name| name.digest.map_or_else(|| name_key(name), digest_key));
+            for key in keys.chain([digest_key(&image.id)]) {
+                index.reports.entry(key).or_default().push(Arc::clone(import));
+            }
+            if !index.scopes.contains(&import.scope) {
+                index.scopes.push(import.scope.clone());
+            }
+        }
+        index
+    }
+
+    /// See [`kit::findings::FindingStore::assess_image`].
+    pub(crate) fn assess_image(
+        &self,
+        row: &Resource,
+        reference: &str,
+        digest: Option<&str>,
+        now: WallTime,
+    ) -> Option<[Verdict; 2]> {
+        let not_assessed =
+            |reason: String| Some(RULES.map(|_| Verdict::NotAssessed(reason.clone())));
+        self.scopes.iter().find(|scope| scope.matches(&row.spec.labels))?;
+        let name = ImageName::of(reference);
+        let by_digest = |digest: &str| self.latest(&digest_key(digest), row, |_| true);
+        let exact = digest.and_then(by_digest).or_else(|| name.digest.and_then(by_digest));
+        // Docker names the image id, which every report has. Kubernetes names a digest that exists only after a push.
+        let may_be_same_build = |image: &Image| {
+            let is_pushed = image.references.iter().any(|text| text.contains('@'));
+            row.spec.resource_type != ResourceType::Container
+                && !(is_pushed && digest.or(name.digest).is_some())
+        };
+        let Some(import) = exact.or_else(|| self.latest(&name_key(name), row, may_be_same_build))
+        else {
+            return not_assessed(format!(
+                "no report has been imported for this build of {reference}"
+            ));
+        };
+        if let Some(reason) = import.expired(now) {
+            return not_assessed(reason);
+        }
+        let image = import.content.image()?;
+        Some(image.scan.verdicts(reference).map(|verdict| match verdict {
+            Verdict::Pass if image.is_end_of_life => {
+                Verdict::NotAssessed(format!("the distribution of {reference} gets no more advisories"))
+            }
+            Verdict::Pass if exact.is_none() && name.tag == "latest" => Verdict::NotAssessed(format!(
+                "the report for {reference} may be of another build; scan the image after it is pushed"
+            )),
+            other => other,
+        }))
+    }
+
+    fn latest(
+        &self,
+        key: &str,
+        row: &Resource,
+        accepts: impl Fn(&Image) -> bool,
+    ) -> Option<&Arc<Import>> {
+        let reports = self.reports.get(key)?.iter().filter(|import| {
+            import.scope.matches(&row.spec.labels) && import.content.image().is_some_and(&accepts)
+        });
+        reports.max_by_key(|import| {
+            (import.content.image().map(|image| image.scanned_at), import.imported_at)
+        })
+    }
+
+    /// Assesses Docker's containers. A Kubernetes source assesses its own, because only it knows their digests.
+    pub(super) fn assess_containers(&self, rows: &[Arc<Resource>], now: WallTime) -> Assessment {
+        let mut assessment = Assessment::new("containers", &RULES, VALID_FOR);
+        for row in rows.iter().filter(|row| row.spec.resource_type == ResourceType::Container) {
+            let Some(runtime) = &row.spec.runtime else { continue };
+            let unknown = unknown(row);
+            let reason = row.state.health.reason();
+            let is_stopped = NOT_RUNNING.iter().any(|word| reason.starts_with(word));
+            let Some(image) = runtime.images.first().filter(|_| !is_stopped) else { continue };
+            let verdicts = self.assess_image(row, image, Some(&runtime.revision), now);
+            for (rule, verdict) in RULES.into_iter().zip(verdicts.into_iter().flatten()) {
+                let verdict = unknown.clone().map_or(verdict, Verdict::NotAssessed);
+                assessment.push(rule, row.id(), ImageName::of(image).repository, verdict);
+            }
+        }
+        assessment
+    }
+}
