@@ -2,14 +2,16 @@
 //!
 //! Invariant: only one part is in memory at a time, until its client has read it or is disconnected.
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 use axum::{
     body::{Body, Bytes},
     http::{HeaderValue, header::CONTENT_TYPE},
     response::{IntoResponse, Response},
 };
-use model::{ShardId, WallTime, access::AccessRight::Manage, event::ClusterIdentity, hexadecimal};
+use model::{
+    ShardId, WallTime, access::AccessRight::Manage, cost::Day, event::ClusterIdentity, hexadecimal,
+};
 use raft::{BackupSummary, Consistency, Shards};
 use serde::Serialize;
 use sha2::{Digest, Sha256};
@@ -44,6 +46,10 @@ static LAST_BACKUP: Collection<WallTime> = Collection::with_encoding(
     |time| time.to_string().into_bytes(),
     |bytes| WallTime::parse_rfc3339(str::from_utf8(bytes).ok()?),
 );
+/// The days with a backup, by their date.
+static BACKUP_DAYS: Collection<Day> = Collection::json(Prefix::BackupDay, Limits::NONE);
+/// The longest period of an evidence report, and the week before it.
+const BACKUP_DAYS_RETAINED: i32 = 407;
 const RECORD_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Content of the [`MANIFEST_HEADER`] header. Fields may be added, but never change their meaning.
@@ -133,8 +139,15 @@ pub(crate) async fn get_backup(
 /// Records that `meta` was exported, which is the last part of a backup. A failure is ignored, because a backup must
 /// also work without a quorum or disk space.
 async fn record_backup(shards: &Shards) {
-    let change = LAST_BACKUP.put("", &shards.now());
-    let _ = timeout(RECORD_TIMEOUT, store::write(shards, vec![change])).await;
+    let today = Day::of(shards.now());
+    let mut changes =
+        vec![LAST_BACKUP.put("", &shards.now()), BACKUP_DAYS.put(&today.to_string(), &today)];
+    // A wrong clock must not expire anything.
+    if let Some(now) = shards.confirmed_now() {
+        let first = Day::of(now).plus(-BACKUP_DAYS_RETAINED);
+        changes.extend(BACKUP_DAYS.delete_before(shards, &first.to_string()));
+    }
+    let _ = timeout(RECORD_TIMEOUT, store::write(shards, changes)).await;
 }
 
 impl ApiState {
@@ -142,6 +155,11 @@ impl ApiState {
     pub async fn record_backup(&self) {
         record_backup(self.shards()).await;
     }
+}
+
+/// Returns the days with a backup. Version 0.3.0 recorded only the last.
+pub(crate) fn backup_days(shards: &Shards) -> BTreeSet<Day> {
+    BACKUP_DAYS.values(shards, "").into_iter().chain(last_backup(shards).map(Day::of)).collect()
 }
 
 /// Returns the time at which the last part of a backup was last exported.

@@ -4,6 +4,7 @@
 //! response names that source.
 
 mod share;
+mod statement;
 
 use std::sync::Arc;
 
@@ -15,13 +16,14 @@ use axum::{
     Json,
     response::{IntoResponse, Response},
 };
-use futures_util::{FutureExt, StreamExt, future::BoxFuture, stream};
+use futures_util::{FutureExt, StreamExt, stream};
 use model::{
-    ResourceId, ResourceSpec,
+    ResourceSpec,
     access::AccessRight::Read,
     cost::{CostQuery, CostReport, Day, GroupBy, MAX_ROWS, RETENTION_DAYS, SpendQuery},
 };
 use raft::Consistency;
+pub use reports::statement::CostHook;
 use utoipa_axum::routes;
 
 use crate::{
@@ -39,12 +41,8 @@ const GET_COST: Call = Call::scoped("GetCost", Read);
 pub(crate) fn routes(routes: &mut Routes) {
     routes.add(LargeRead, GET_COST, routes!(get_cost));
     routes.add(LargeRead, GET_COST, routes!(list_waste));
+    routes.add(LargeRead, GET_COST, routes!(statement::get_cost_statement));
 }
-
-/// Sends a cost query to a source. The error explains why there was no response.
-pub type CostHook = Arc<
-    dyn Fn(ResourceId, CostQuery) -> BoxFuture<'static, Result<CostReport, String>> + Send + Sync,
->;
 
 const DEFAULT_ROWS: usize = 100;
 /// Maximum number of sources queried concurrently.

@@ -73,7 +73,7 @@ pub(crate) struct Terms {
 }
 
 impl Terms {
-    fn read(query: &mut Query) -> Self {
+    pub(crate) fn read(query: &mut Query) -> Self {
         let since = |text: &str| {
             text.parse::<Millis>()
                 .ok()
@@ -98,11 +98,11 @@ impl Terms {
         }
     }
 
-    fn degraded(&self) -> f64 {
+    pub(crate) fn degraded(&self) -> f64 {
         self.warning_percent.unwrap_or(0) as f64 / 100.0
     }
 
-    fn zone(&self) -> Result<TimeZone, ApiError> {
+    pub(crate) fn zone(&self) -> Result<TimeZone, ApiError> {
         let unknown = |_| {
             ApiError::new(
                 Kind::Unprocessable,
@@ -112,7 +112,7 @@ impl Terms {
         self.time_zone.as_deref().map_or(Ok(TimeZone::UTC), TimeZone::get).map_err(unknown)
     }
 
-    fn period(&self, now: WallTime) -> Result<Range<WallTime>, ApiError> {
+    pub(crate) fn period(&self, now: WallTime) -> Result<Range<WallTime>, ApiError> {
         let zone = self.zone()?;
         if self.to.is_some_and(|to| self.from.is_none_or(|from| from >= to)) {
             return Err(ApiError::new(Kind::Unprocessable, "`to` needs an earlier `from`"));
@@ -153,14 +153,24 @@ async fn summarize(
     let (terms, labels) = (Terms::read(&mut query), query.take("labels", text(8_192)));
     query.finish()?;
     let period = terms.period(api.shards().now())?;
-    let (within, team) = (scoped_selector(api, labels)?, api.caller().scope().team());
-    let ratios = pager(api)?.ratio_objectives(&period, &within, &team).await;
+    let summary = summary_of(api, &period, scoped_selector(api, labels)?).await?;
+    Ok((terms, period, summary))
+}
+
+/// Computes the summary of a selector that is within the caller's scope.
+pub(crate) async fn summary_of(
+    api: &ApiState,
+    period: &Range<WallTime>,
+    within: Selector,
+) -> Result<Summary, ApiError> {
+    let team = api.caller().scope().team();
+    let ratios = pager(api)?.ratio_objectives(period, &within, &team).await;
     let mut summary = pager(api)?.uptime(period.clone(), within, team).await?;
     summary.objectives.extend(ratios);
     for outage in &mut summary.outages {
         names::redact_and_name(api, &mut outage.span.reason);
     }
-    Ok((terms, period, summary))
+    Ok(summary)
 }
 
 /// Returns uptime and coverage by resource type, the longest outages, and the error budgets of objectives.

@@ -1,13 +1,12 @@
 //! `bellwether audit`.
 
-mod chain;
-
 use std::{
     fs::{self, File},
     io::{BufRead, BufReader},
     path::{Path, PathBuf},
 };
 
+use api_types::audit_chain::{self, ChainVerifier};
 use clap::Subcommand;
 use model::Millis;
 use reqwest::StatusCode;
@@ -22,7 +21,6 @@ use crate::{
     text::{grouped, printable},
     time::local,
 };
-use chain::ChainVerifier;
 
 const AUDIT: [&str; 3] = ["api", "v1", "audit"];
 const EXPORT: [&str; 4] = ["api", "v1", "audit", "export"];
@@ -151,7 +149,7 @@ async fn each_line_of(
         let page = client.text(&EXPORT, &query).await?;
         let Some(last) = page.lines().last() else { return Ok(()) };
         page.lines().try_for_each(&mut *show)?;
-        after = chain::number(last).unwrap_or(u64::MAX);
+        after = audit_chain::number(last).unwrap_or(u64::MAX);
     }
 }
 

@@ -1,5 +1,7 @@
 //! `bellwether report cost`: cloud cost and waste.
 
+mod statement;
+
 use std::collections::BTreeMap;
 
 use api_types::cost::{AmountView, BillView, CostView, WasteListView};
@@ -27,14 +29,14 @@ const MAX_BAR_WIDTH: f64 = 24.0;
 /// `bellwether report cost`.
 #[derive(Debug, Clone, Args)]
 #[command(
-    after_help = "Examples:\n  bellwether report cost                                this month, by owner\n  bellwether report cost --by day --owner shop          the daily cost of one owner\n  bellwether report cost --by resource --untagged       resources without an owner\n  bellwether report cost --by service --month 2026-11   an earlier month\n  bellwether report cost --waste                        idle, unattached and oversized resources\n  bellwether get budgets                                the status of budgets\n\nAmounts are effective cost: prepayments and discounts are amortised over the usage that they cover."
+    after_help = "Examples:\n  bellwether report cost                                this month, by owner\n  bellwether report cost --by day --owner shop          the daily cost of one owner\n  bellwether report cost --by resource --untagged       resources without an owner\n  bellwether report cost --by service --month 2026-11   an earlier month\n  bellwether report cost --waste                        idle, unattached and oversized resources\n  bellwether report cost --statement --report csv       the bill by owner and Kubernetes namespace\n  bellwether get budgets                                the status of budgets\n\nAmounts are effective cost: prepayments and discounts are amortised over the usage that they cover."
 )]
 pub struct CostArgs {
     /// Group the cost by this dimension
     #[arg(long, default_value = "owner", value_parser = ["owner", "resource", "day", "service", "account"])]
     by: String,
     /// Month to show, such as 2026-11 [default: this month]
-    #[arg(long, value_parser = month, conflicts_with_all = ["from", "to"])]
+    #[arg(long, value_parser = Day::parse_month, conflicts_with_all = ["from", "to"])]
     month: Option<Day>,
     /// Show the days within this duration, such as 7d
     #[arg(long, value_name = "DURATION", conflicts_with_all = ["month", "from", "to", "waste"])]
@@ -57,13 +59,15 @@ pub struct CostArgs {
     /// List idle, unattached and oversized resources
     #[arg(long, conflicts_with_all = ["by", "month", "from", "to", "owner", "untagged", "resource"])]
     waste: bool,
+    /// Show the month's statement, which splits the cost of Kubernetes nodes among namespaces
+    #[arg(long, conflicts_with_all = ["by", "since", "from", "to", "owner", "untagged", "resource", "waste", "limit"])]
+    statement: bool,
+    /// Print the statement in this format
+    #[arg(long, value_name = "FORMAT", value_parser = ["csv"], requires = "statement")]
+    report: Option<String>,
     /// Maximum number of rows
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u16).range(1..=5_000))]
     limit: u16,
-}
-
-fn month(written: &str) -> Result<Day, &'static str> {
-    format!("{written}-01").parse().map_err(|_| "expected a month such as 2026-11")
 }
 
 impl CostArgs {
@@ -87,6 +91,10 @@ impl CostArgs {
 
 /// Prints the cost report. Exits 1 if the data of a source is missing.
 pub async fn run(args: &CostArgs, client: &Client, output: &Output) -> Result<Verdict, CliError> {
+    if args.statement {
+        Box::pin(statement::run(args.month, args.report.as_deref(), client, output)).await?;
+        return Ok(Verdict::Good);
+    }
     let path: &[&str] = if args.waste { &["waste"] } else { &[] };
     let json = client.get(&COST, path, &args.query()).await?.body;
     let report =

@@ -2,11 +2,18 @@
 //!
 //! Invariant: amounts in different currencies are never added.
 
-use std::{cmp::Ordering, collections::BTreeMap, str::FromStr};
+mod split;
+
+use std::{
+    cmp::Ordering,
+    collections::{BTreeMap, BTreeSet},
+    str::FromStr,
+};
 
 use chrono::{DateTime, Datelike, NaiveDate};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error};
 
+pub use self::split::{Amounts, Consumer, Machine, MonthlyCharge, Requests, WHOLE_NODE};
 use crate::{ResourceId, WallTime};
 
 /// Maximum number of rows in a result.
@@ -24,6 +31,14 @@ impl Day {
     #[must_use]
     pub fn of(time: WallTime) -> Self {
         Self(i32::try_from(time.0.clamp(0, WallTime::MAX.0) / DAY).unwrap_or_default())
+    }
+
+    /// Parses a month such as `2026-11`, and returns its first day.
+    ///
+    /// # Errors
+    /// The text is not a month.
+    pub fn parse_month(text: &str) -> Result<Self, &'static str> {
+        format!("{text}-01").parse().map_err(|_| "expected a month such as 2026-11")
     }
 
     /// Adds a number of days, which may be negative.
@@ -91,6 +106,18 @@ pub enum CostQuery {
     Spent(SpendQuery),
     /// Resources that cost money but are barely used.
     Waste,
+    /// All charges of a month.
+    Charges {
+        /// Its first day.
+        month: Day,
+        /// The machines whose charges are listed apart.
+        machines: BTreeSet<String>,
+    },
+    /// The current requests of a Kubernetes cluster.
+    Requests {
+        /// The labels that name a pod's owner.
+        owner_labels: BTreeSet<String>,
+    },
 }
 
 /// A query for spending between two days, inclusive.
@@ -152,6 +179,12 @@ pub struct CostReport {
     pub waste: Vec<Waste>,
     /// True if rows were left out.
     pub truncated: bool,
+    /// The result of [`CostQuery::Charges`].
+    #[serde(default)]
+    pub charges: Vec<MonthlyCharge>,
+    /// The result of [`CostQuery::Requests`].
+    #[serde(default)]
+    pub requests: Option<Requests>,
 }
 
 /// The cost of one group in one currency.

@@ -9,13 +9,14 @@ mod attempts;
 mod rejections;
 mod retention;
 
+use api_types::audit_chain::format_line;
 use axum::{
     Json,
     http::{HeaderValue, header::CONTENT_TYPE},
     response::{IntoResponse, Response},
 };
 use futures_util::future::try_join_all;
-use model::{Millis, ShardId, WallTime, hexadecimal};
+use model::{Millis, ShardId, WallTime};
 use raft::{AuditLog, AuditPage, ReadError, Shards};
 use serde_json::Value;
 
@@ -113,8 +114,4 @@ pub(crate) async fn export_audit(
     let kind = (CONTENT_TYPE, HeaderValue::from_static("text/plain; charset=utf-8"));
     let last = [(LAST_ENTRY_HEADER, HeaderValue::from(page.last))];
     Ok((Stamp::local(api.local_revision()), [kind], last, text).into_response())
-}
-
-fn format_line(digest: &[u8], entry: &str) -> String {
-    format!("{{\"sha256\":\"{}\",\"entry\":{entry}}}\n", hexadecimal(digest))
 }

@@ -51,9 +51,12 @@ pub(crate) async fn list_users(
     RequestContext(api): RequestContext,
     _: NoQuery,
 ) -> Json<UserListView> {
+    Json(UserListView { items: user_views(&api) })
+}
+
+pub(crate) fn user_views(api: &ApiState) -> Vec<UserView> {
     let records = USERS.records(api.shards(), "");
-    let views = records.iter().filter_map(|record| Some(record.decode().ok()?.view(record)));
-    Json(UserListView { items: views.collect() })
+    records.iter().filter_map(|record| Some(record.decode().ok()?.view(record))).collect()
 }
 
 /// Returns a local user.

@@ -5,8 +5,7 @@ use model::{
     cost::{CostQuery, SpendQuery},
     selector::{Requirement, Selector},
 };
-
-const DEFAULT_OWNER_TAG: &str = "owner";
+use reports::statement::owner_tag;
 
 /// Returns the queries to a source that together give the part of `query` within the scope.
 pub(super) fn queries(
@@ -18,17 +17,25 @@ pub(super) fn queries(
     let (CostQuery::Spent(spent), false) = (query, scope.matches(&source.labels)) else {
         return vec![query.clone()];
     };
-    let document = source.check.document();
-    let tag = document["cost"]["owner_tag"].as_str().unwrap_or(DEFAULT_OWNER_TAG);
-    // A bill cannot tell whether a charge meets a further requirement.
-    let [Requirement::In(key, owners)] = scope.requirements() else { return Vec::new() };
-    let is_wanted = |owner: &&String| {
-        key == tag
-            && !owner.is_empty()
-            && spent.owner.as_ref().is_none_or(|wanted| wanted == *owner)
-    };
-    let of_owner = |owner: &String| SpendQuery { owner: Some(owner.clone()), ..spent.clone() };
-    owners.iter().filter(is_wanted).map(of_owner).map(CostQuery::Spent).collect()
+    let is_wanted = |owner: &String| spent.owner.as_ref().is_none_or(|wanted| wanted == owner);
+    let of_owner = |owner: String| SpendQuery { owner: Some(owner), ..spent.clone() };
+    owners(scope, source)
+        .into_iter()
+        .filter(is_wanted)
+        .map(of_owner)
+        .map(CostQuery::Spent)
+        .collect()
+}
+
+/// Returns the owners whose charges belong to a scope that does not include the source itself.
+pub(super) fn owners(scope: &Selector, source: &ResourceSpec) -> Vec<String> {
+    match scope.requirements() {
+        // A bill cannot tell whether a charge meets a further requirement.
+        [Requirement::In(key, owners)] if *key == owner_tag(source) => {
+            owners.iter().filter(|owner| !owner.is_empty()).cloned().collect()
+        }
+        _ => Vec::new(),
+    }
 }
 
 #[cfg(test)]

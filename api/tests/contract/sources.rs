@@ -29,6 +29,11 @@ impl Check for Flock {
     const ABOUT: &'static str = "Finds sheep.";
     const KEYS: &'static [Key] = &[
         Key::new("meadow", ValueType::Text(9), "Where."),
+        Key::new(
+            "cost",
+            ValueType::Object(&[Key::new("owner_tag", ValueType::Text(9), "The owner's tag.")]),
+            "The bill.",
+        ),
         Key::new("gate_file", ValueType::File(FileContent::Anything), "How to get in."),
         Key::new("key_secret", ValueType::Secret, "The entry of `secrets:` that opens it."),
     ];

@@ -101,6 +101,60 @@ pub struct WasteView {
     pub cost_per_day: BTreeMap<String, f64>,
 }
 
+/// The cost statement of a month.
+#[derive(Serialize, Deserialize, ToSchema)]
+#[schema(as = CostStatement)]
+pub struct Statement {
+    /// The month, such as `2027-01`.
+    pub month: String,
+    /// The rows in the caller's scope. All rows of a source and currency add up to its bill.
+    pub rows: Vec<StatementRow>,
+    /// The days and machines for which data is missing, and other caveats.
+    pub notes: Vec<String>,
+}
+
+/// One part of a bill, rounded to two decimals. A text that does not apply is empty.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct StatementRow {
+    /// The source of the bill.
+    pub source: String,
+    /// The kind of cost.
+    pub kind: StatementKind,
+    /// The value of the owner tag or label.
+    pub owner: String,
+    /// The Kubernetes source.
+    pub cluster: String,
+    /// The namespace.
+    pub namespace: String,
+    /// The cloud service, for the kind `other`.
+    pub service: String,
+    /// ISO 4217 currency code.
+    pub currency: String,
+    /// Amortized cost.
+    pub effective_cost: f64,
+    /// Cost as invoiced.
+    pub billed_cost: f64,
+}
+
+/// The kind of a statement's row.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum StatementKind {
+    /// The part of the nodes that a namespace requested.
+    Namespace,
+    /// The part that no pod requested.
+    Idle,
+    /// The part whose requests are unknown.
+    Unallocated,
+    /// Charges for anything other than a known node.
+    Other,
+}
+
+/// Returns true if the month of `day` is not invoiced yet.
+pub fn is_provisional(day: Day, today: Day) -> bool {
+    today.since(day.last_of_month()) <= INVOICE_DELAY_DAYS
+}
+
 impl CostView {
     /// Combines the spend that each source reported.
     pub fn of(requested: &SpendQuery, today: Day, responses: SourceResults, limit: usize) -> Self {
@@ -120,7 +174,7 @@ impl CostView {
             };
             rows.into_iter().map(view).collect()
         };
-        let provisional = today.since(requested.to.last_of_month()) <= INVOICE_DELAY_DAYS;
+        let provisional = is_provisional(requested.to, today);
         Self {
             by: name_of(requested.by),
             from: requested.from.to_string(),

@@ -11,7 +11,11 @@ use kit::{
     Probe, ProbeResult,
     source::{Feed, Listener, ResourceLookup, Source},
 };
-use model::{Resource, ResourceId, ResourceSpec, details::Details};
+use model::{
+    Resource, ResourceId, ResourceSpec,
+    cost::{CostQuery, CostReport},
+    details::Details,
+};
 use parking_lot::Mutex;
 use tokio::{
     task::yield_now,
@@ -114,6 +118,14 @@ impl Source for ExtendedSource {
 
     fn feeds(&self) -> Vec<Feed> {
         self.inner.feeds()
+    }
+
+    fn object_details(&self, id: &ResourceId) -> Option<Details> {
+        self.inner.object_details(id)
+    }
+
+    fn cost(&self, query: &CostQuery) -> Option<CostReport> {
+        self.inner.cost(query)
     }
 
     fn inherit(&self, rows: &[Arc<Resource>]) {

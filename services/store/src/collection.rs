@@ -158,6 +158,14 @@ impl<T> Collection<T> {
         (self.key(name), None)
     }
 
+    /// Returns the changes that delete the records whose names sort before `first`.
+    #[must_use]
+    pub fn delete_before(&'static self, shards: &Shards, first: &str) -> Vec<Change> {
+        let records = self.records(shards, "").into_iter();
+        let older = records.take_while(|record| record.name() < first);
+        older.map(|record| self.delete(record.name())).collect()
+    }
+
     pub(crate) fn prefix(&self) -> Prefix {
         self.prefix
     }

@@ -42,6 +42,8 @@ prefixes! {
     Approval = "approval/",
     /// Days that have received old samples from agents or imports.
     BacklogDay = "backlog-day/",
+    /// The days with a backup.
+    BackupDay = "backup/day/",
     /// The time of the last backup.
     LastBackup = "backup/last",
     /// The last attempt and the last success of scheduled backups.
@@ -62,6 +64,14 @@ prefixes! {
     Delivery = "delivery/",
     /// The periods in which samples went to the external store.
     ExternalHistory = "external-history",
+    /// Results of security rules, by reporter, part, resource and subject.
+    FindingResults = "finding/",
+    /// Daily counts of findings, by day and team.
+    FindingDay = "finding-day/",
+    /// The validity of security assessments, by reporter and part.
+    FindingPart = "finding-part/",
+    /// Imported vulnerability reports and states, by id.
+    FindingImport = "finding-import/",
     /// Groups of alerts, with the state of their notifications.
     AlertGroup = "group/",
     /// The counters and the link secret of alerting.
@@ -84,6 +94,8 @@ prefixes! {
     PushedGroup = "pushed/",
     /// Receivers that were added through the API, by name.
     Receiver = "receiver/",
+    /// The requests of Kubernetes pods, by `DAY/SOURCE`.
+    RequestDay = "request-day/",
     /// The status of the latest rule evaluations.
     RuleStatus = "rules",
     /// Silences, by id.

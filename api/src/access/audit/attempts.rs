@@ -68,7 +68,7 @@ impl Default for AttemptQueue {
 
 impl AttemptQueue {
     /// Waits briefly for the queued entries, so that a reader of this node sees the attempts that it has responded to.
-    pub(super) async fn flush(&self) {
+    pub(crate) async fn flush(&self) {
         let mut backlog = self.0.subscribe();
         let _ = timeout(FLUSH_TIMEOUT, backlog.wait_for(|now| now.entries.is_empty())).await;
     }

@@ -3,15 +3,24 @@
 use std::{sync::Arc, time::Duration};
 
 use futures_util::{FutureExt, StreamExt, future::BoxFuture, stream::FuturesUnordered};
-use kit::source::{Feed, Listener, ResourceLookup, Source};
-use model::{Labels, ResourceId, selector::Selector};
+use kit::{
+    series::SeriesStore,
+    source::{Feed, Listener, ResourceLookup, Source},
+};
+use model::{
+    Labels, ResourceId,
+    cost::{CostQuery, CostReport},
+    details::Details,
+    selector::Selector,
+};
 use parking_lot::RwLock;
 use tokio::sync::{Semaphore, watch};
 
 use crate::{
     ClusterState, Name,
     access::Access,
-    annotated_checks, cluster, events,
+    annotated_checks, cluster, details, events,
+    findings::Reporter,
     kinds::{self, WatchedKind},
     limits::Limits,
     liveness::LivenessMonitor,
@@ -33,6 +42,9 @@ pub(crate) struct Cluster {
     pub(crate) sessions: watch::Sender<Option<Arc<Session>>>,
     /// Writes Prometheus metrics, if they are enabled.
     pub(crate) exporter: Option<Exporter>,
+    /// The store for the counters of Events; `None` in a dry run, as is `findings`.
+    pub(crate) series: Option<Arc<dyn SeriesStore>>,
+    pub(crate) findings: Option<Reporter>,
     /// Divides all intervals and timeouts, to speed up tests.
     pub(crate) speedup: u32,
 }
@@ -68,6 +80,8 @@ impl Cluster {
             state: cluster_state,
             sessions,
             exporter: None,
+            series: None,
+            findings: None,
             speedup: 1,
         }
     }
@@ -120,6 +134,8 @@ impl Source for Cluster {
         Box::pin(async move {
             // Objects cached by a previous run are retained, but are not synced.
             self.state.write().watches = WatchStatuses::default();
+            // Another node may have counted Events since then.
+            self.state.write().warnings = events::Warnings::default();
             self.sessions.send_replace(None);
             let list_permits = Semaphore::new(MAX_CONCURRENT_LISTS);
             let watch_context =
@@ -141,6 +157,12 @@ impl Source for Cluster {
             if let Some(exporter) = &self.exporter {
                 tasks.push(exporter.run(watch_context).boxed());
             }
+            if let Some(store) = &self.series {
+                tasks.push(events::write_counters(self, &**store).boxed());
+            }
+            if let Some(reporter) = &self.findings {
+                tasks.push(reporter.run(watch_context).boxed());
+            }
             tasks.collect::<()>().await;
         })
     }
@@ -148,6 +170,18 @@ impl Source for Cluster {
     fn lookup(&self, id: &ResourceId) -> ResourceLookup {
         let cluster_state = self.state.read();
         cluster_state.view_by_id(id, cluster_state.now())
+    }
+
+    fn object_details(&self, id: &ResourceId) -> Option<Details> {
+        details::of(&self.state.read(), id)
+    }
+
+    fn cost(&self, query: &CostQuery) -> Option<CostReport> {
+        let CostQuery::Requests { owner_labels } = query else { return None };
+        Some(CostReport {
+            requests: crate::cost::sample(self, owner_labels),
+            ..CostReport::default()
+        })
     }
 
     fn feeds(&self) -> Vec<Feed> {

@@ -13,7 +13,8 @@ const MAX_ROWS: usize = 200;
 const SUMMARY_COLUMNS: [&str; 5] = ["Uptime", "Coverage", "Down", "Unknown", "Maintenance"];
 
 /// Formats a percentage, rounded down so that any downtime shows as less than 100.
-fn percent(ratio: Option<f64>) -> String {
+#[must_use]
+pub fn percent(ratio: Option<f64>) -> String {
     ratio.map(|ratio| format!("{:.4}", (ratio * 1e6 + 1e-6).floor() / 1e4)).unwrap_or_default()
 }
 
@@ -43,7 +44,8 @@ pub fn csv(summary: &Summary, degraded: f64, name_of: &dyn Fn(&ResourceId) -> St
 }
 
 /// Quotes a field as in RFC 4180, and keeps a spreadsheet from evaluating it as a formula.
-fn csv_field(text: &str) -> String {
+#[must_use]
+pub fn csv_field(text: &str) -> String {
     let guard = if text.trim_start().starts_with(['=', '+', '-', '@']) { "'" } else { "" };
     if text.contains([',', ';', '"', '\r', '\n']) {
         format!("\"{guard}{}\"", text.replace('"', "\"\""))
@@ -73,8 +75,8 @@ fn sums(name: &str, uptime_totals: &UptimeTotals, degraded: f64) -> Vec<String> 
         .collect()
 }
 
-/// Renders a table, or nothing if there are no rows.
-fn table(title: &str, headings: &[&[&str]], rows: impl Iterator<Item = Vec<String>>) -> String {
+/// Renders a table, or nothing if there are no rows. Only the title is not escaped.
+pub fn table(title: &str, headings: &[&[&str]], rows: impl Iterator<Item = Vec<String>>) -> String {
     let cells = |tag: &str, cells: &[String]| {
         cells
             .iter()

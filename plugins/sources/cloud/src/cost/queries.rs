@@ -1,11 +1,12 @@
 //! Handles spend and waste queries.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use model::{
     ResourceId,
     cost::{
-        CostQuery, CostReport, GroupBy, MAX_ROWS, Row, SpendQuery, Waste, aggregate, truncate_rows,
+        Amounts, CostQuery, CostReport, Day, GroupBy, MAX_ROWS, MonthlyCharge, Row, SpendQuery,
+        Waste, aggregate, truncate_rows,
     },
 };
 
@@ -18,6 +19,8 @@ const IDLE_CPU_PERCENT: f64 = 5.0;
 const OVERSIZED_CPU_PERCENT: f64 = 25.0;
 /// Above this memory percentage, an instance of half the size would be short of memory.
 const OVERSIZED_MEMORY_PERCENT: f64 = 40.0;
+/// At up to 80 bytes each, a statement's daily amounts fit into one call between nodes (`raft::MAX_CALL_BYTES`).
+const MAX_DAILY_AMOUNTS: usize = 500_000;
 
 pub(crate) fn handle_query(cloud: &Cloud, cost_query: &CostQuery) -> CostReport {
     let inventory = cloud.inventory.read();
@@ -32,6 +35,8 @@ pub(crate) fn handle_query(cloud: &Cloud, cost_query: &CostQuery) -> CostReport 
             books.is_enabled && (query.by == GroupBy::Resource || query.resource.is_some()),
         ),
         CostQuery::Waste => (false, true),
+        CostQuery::Charges { .. } => (books.is_enabled, false),
+        CostQuery::Requests { .. } => (false, false),
     };
     let unlisted = needs_listings
         && (inventory.is_starting() || inventory.items.values().any(|item| item.is_inherited()));
@@ -61,7 +66,20 @@ pub(crate) fn handle_query(cloud: &Cloud, cost_query: &CostQuery) -> CostReport 
             let resource = query.resource.as_deref().map(|named| cloud.provider.billed_as(named));
             spent(&bill, query, resource.as_deref(), &ids, &mut response);
         }
-        (CostQuery::Spent(_), None) => {}
+        (CostQuery::Charges { month, machines }, Some(bill)) => {
+            drop(inventory);
+            let charges = monthly_charges(&bill, *month, machines);
+            if charges.iter().map(|charge| charge.days.len()).sum::<usize>() <= MAX_DAILY_AMOUNTS {
+                response.charges = charges;
+            } else {
+                response.is_missing = true;
+                response.trouble = Some(format!(
+                    "the month has more than {MAX_DAILY_AMOUNTS} daily amounts; split the export among several sources"
+                ));
+            }
+        }
+        (CostQuery::Spent(_) | CostQuery::Charges { .. }, None)
+        | (CostQuery::Requests { .. }, _) => {}
         (CostQuery::Waste, bill) => {
             response.waste = inventory
                 .items
@@ -113,6 +131,26 @@ fn spent(
         aggregate(rows.iter().map(|row| Row { key: None, ..row.clone() }), GroupBy::Owner);
     response.rows = aggregate(rows, query.by);
     response.truncated = truncate_rows(&mut response.rows, MAX_ROWS);
+}
+
+fn monthly_charges(bill: &Bill, month: Day, machines: &BTreeSet<String>) -> Vec<MonthlyCharge> {
+    let mut sums = BTreeMap::<_, BTreeMap<Day, Amounts>>::new();
+    for line in bill.lines(month..=month.last_of_month()) {
+        let payer = line.payer;
+        let key = (machines.get(line.billed_as), &*payer.owner, &*payer.service, &*payer.currency);
+        let sum = sums.entry(key).or_default().entry(line.day).or_default();
+        sum.effective += line.effective;
+        sum.billed += line.billed;
+    }
+    let charges =
+        sums.into_iter().map(|((machine, owner, service, currency), days)| MonthlyCharge {
+            machine: machine.cloned(),
+            owner: owner.to_owned(),
+            service: service.to_owned(),
+            currency: currency.to_owned(),
+            days,
+        });
+    charges.collect()
 }
 
 fn waste(tracked_resource: &TrackedResource, bill: Option<&Bill>) -> Option<Waste> {

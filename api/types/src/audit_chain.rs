@@ -13,7 +13,7 @@ const MIDDLE: &str = "\",\"entry\":";
 const GENESIS_DIGEST: &str = "0000000000000000000000000000000000000000000000000000000000000000";
 
 /// The verification state of each log.
-pub(super) struct ChainVerifier {
+pub struct ChainVerifier {
     logs: BTreeMap<String, Head>,
     /// The checkpoint from an earlier verification: the last entry number and digest of each log.
     known: BTreeMap<String, (u64, String)>,
@@ -29,7 +29,8 @@ struct Head {
 }
 
 impl ChainVerifier {
-    pub(super) fn new(known: &Value) -> Self {
+    /// Starts from the heads that an earlier verification returned, if any.
+    pub fn new(known: &Value) -> Self {
         let head = |one: &Value| {
             let digest = one["sha256"].as_str()?.to_owned();
             Some((one["log"].as_str()?.to_owned(), (one["last"].as_u64()?, digest)))
@@ -39,7 +40,7 @@ impl ChainVerifier {
     }
 
     /// Verifies the next line. The lines of each log must be in order.
-    pub(super) fn verify_line(&mut self, line: &str) {
+    pub fn verify_line(&mut self, line: &str) {
         self.lines += 1;
         if line.trim().is_empty() {
             return;
@@ -103,7 +104,7 @@ impl ChainVerifier {
     }
 
     /// Returns the head of each log, and all errors.
-    pub(super) fn finish(mut self) -> (Value, Vec<String>) {
+    pub fn finish(mut self) -> (Value, Vec<String>) {
         for (log, (last, _)) in &self.known {
             let present = self.logs.get(log).map_or(0, |head| head.last);
             if present < *last {
@@ -119,8 +120,13 @@ impl ChainVerifier {
     }
 }
 
+/// Formats an entry as a line of an export.
+pub fn format_line(digest: &[u8], entry: &str) -> String {
+    format!("{BEGIN}{}{MIDDLE}{entry}}}\n", hexadecimal(digest))
+}
+
 /// Returns the entry number in a line.
-pub(super) fn number(line: &str) -> Option<u64> {
+pub fn number(line: &str) -> Option<u64> {
     serde_json::from_str::<Value>(parts(line)?.1).ok()?["number"].as_u64()
 }
 
