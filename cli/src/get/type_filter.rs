@@ -14,7 +14,7 @@ pub(super) struct TypeFilter {
 }
 
 /// The aliases: singular name, short name, resource type and id prefix.
-const ALIASES: [(&str, &str, ResourceType, &str); 22] = [
+const ALIASES: [(&str, &str, ResourceType, &str); 25] = [
     ("cluster", "", KubernetesCluster, ""),
     ("node", "no", KubernetesNode, ""),
     ("pod", "po", KubernetesPod, ""),
@@ -34,6 +34,9 @@ const ALIASES: [(&str, &str, ResourceType, &str); 22] = [
     ("target", "", ResourceType::Endpoint, "target:"),
     ("group", "", Workload, "group:"),
     ("budget", "", Service, "budget:"),
+    ("subnet", "", Service, "subnet:"),
+    ("nat", "", Service, "nat:"),
+    ("vpn", "", Service, "vpn:"),
     ("device", "", ResourceType::NetworkDevice, ""),
     ("port", "", ResourceType::NetworkInterface, ""),
     ("interface", "", ResourceType::NetworkInterface, ""),

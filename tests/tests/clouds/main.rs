@@ -5,4 +5,5 @@ mod bad_input;
 mod cost;
 mod fixture;
 mod manual;
+mod optional;
 mod states;

@@ -9,15 +9,15 @@ use serde_json::Value;
 /// The calls are found in the source code, where each names its action in a string for error messages.
 #[test]
 fn the_policy_for_aws_allows_each_call_that_the_source_can_make_and_no_other() -> Result<()> {
-    let policy: Value =
-        serde_json::from_str(&fs::read_to_string(root().join("deploy/clouds/aws-account.json"))?)?;
-    let actions = policy["Statement"][0]["Action"]
-        .as_array()
-        .context("no actions")?
-        .iter()
-        .filter_map(Value::as_str);
-    let allowed: BTreeSet<String> =
-        actions.filter_map(|action| Some(action.split_once(':')?.1.to_owned())).collect();
+    let mut allowed = BTreeSet::new();
+    for name in ["account", "findings", "networks"] {
+        let text = fs::read_to_string(root().join(format!("deploy/clouds/aws-{name}.json")))?;
+        let policy: Value = serde_json::from_str(&text)?;
+        let actions = policy["Statement"][0]["Action"].as_array().context("no actions")?.iter();
+        allowed.extend(
+            actions.filter_map(|action| Some(action.as_str()?.split_once(':')?.1.to_owned())),
+        );
+    }
     let (mut paths, mut called) = (vec![root().join("plugins/sources/aws/src")], BTreeSet::new());
     while let Some(path) = paths.pop() {
         if path.is_dir() {

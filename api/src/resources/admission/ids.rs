@@ -13,7 +13,8 @@ use crate::{
 };
 
 /// The first parts of the ids that only cloud sources use. An account follows, and not the source's name.
-const CLOUD_PREFIXES: [&str; 6] = ["instance", "volume", "balancer", "target", "group", "budget"];
+const CLOUD_PREFIXES: [&str; 9] =
+    ["instance", "volume", "balancer", "target", "group", "budget", "subnet", "nat", "vpn"];
 
 pub(super) fn check(api: &ApiState, spec: &ResourceSpec) -> Result<(), ApiError> {
     let stored = api.shards().local_resource(&spec.id);

@@ -4,7 +4,11 @@ use aws_sdk_rds::{
     Client,
     types::{DbInstance, DbInstanceStatusInfo},
 };
-use cloud::{CallError, Caller, CloudResource, Kind, Listing, MetricTarget, Service, State, Usage};
+use cloud::{
+    CallError, Caller, CloudResource, Kind, Listing, MetricTarget, Service, State, Usage,
+    findings::{BACKUPS, ENCRYPTION, Posture},
+    firewall::Interface,
+};
 
 use crate::{
     session::Session,
@@ -107,7 +111,35 @@ fn to_resource(caller: &Caller, database: &DbInstance) -> Result<CloudResource, 
         capacity,
         ..MetricTarget::default()
     });
+    resource.posture = posture(database);
     Ok(resource)
+}
+
+fn posture(database: &DbInstance) -> Posture {
+    let mut posture = Posture::default();
+    posture.require(
+        ENCRYPTION,
+        database.storage_encrypted(),
+        "the DB instance's storage is not encrypted",
+    );
+    // A replica is restored from the backups of its source.
+    let source = database.read_replica_source_db_instance_identifier();
+    if source.or(database.read_replica_source_db_cluster_identifier()).is_none() {
+        let has_backups = database.backup_retention_period().map(|days| days > 0);
+        posture.require(BACKUPS, has_backups, "the backup retention period is 0 days");
+    }
+    // An instance that is being created has no endpoint yet.
+    if let Some(endpoint) =
+        database.endpoint().filter(|_| database.publicly_accessible() != Some(false))
+    {
+        let groups = database.vpc_security_groups().iter();
+        posture.interfaces.push(Interface {
+            groups: groups.filter_map(|group| group.vpc_security_group_id.clone()).collect(),
+            port: endpoint.port().and_then(|port| u16::try_from(port).ok()),
+            ..Interface::default()
+        });
+    }
+    posture
 }
 
 async fn databases(

@@ -3,6 +3,7 @@
 use cloud::{
     declared::{self, Common, MAX_ACCOUNTS, string_schema},
     json::{items, text},
+    services::declared as service,
 };
 use model::kind::{Check, CustomType, Key, KeyProblems, Metric, ValueType};
 use serde::Deserialize;
@@ -24,6 +25,18 @@ pub(crate) struct Role {
     pub(crate) role_arn: String,
     pub(crate) external_id: Option<String>,
 }
+
+const SERVICE: &[Key] = &[
+    service::NAME,
+    Key::new("account", ValueType::Custom(&ACCOUNT), "One of the source's accounts.").required(),
+    Key::new("region", ValueType::Custom(&declared::REGION), "Region of the metrics.").required(),
+    service::NAMESPACE.required(),
+    service::DIMENSIONS,
+    service::METRICS,
+    service::WINDOW,
+    service::LABELS,
+    service::OWN_THRESHOLDS,
+];
 
 impl Check for Declaration {
     const NAME: &'static str = "aws";
@@ -70,6 +83,11 @@ sources:
         declared::LIMITS,
         declared::METRICS,
         Key::new(
+            "services",
+            ValueType::List(service::MAX_SERVICES, &ValueType::Object(SERVICE)),
+            service::ABOUT,
+        ),
+        Key::new(
             "cost",
             ValueType::Object(&[
                 Key::new(
@@ -114,9 +132,12 @@ pub(crate) fn account_of(arn: &str) -> Option<&str> {
     let ["arn", _, "iam", "", account, role] = arn.splitn(6, ':').collect::<Vec<_>>()[..] else {
         return None;
     };
-    let is_account = account.len() == 12 && account.bytes().all(|c| c.is_ascii_digit());
-    (is_account && role.strip_prefix("role/").is_some_and(|name| !name.is_empty()))
+    (is_account(account) && role.strip_prefix("role/").is_some_and(|name| !name.is_empty()))
         .then_some(account)
+}
+
+fn is_account(id: &str) -> bool {
+    id.len() == 12 && id.bytes().all(|c| c.is_ascii_digit())
 }
 
 /// Splits an export URL into bucket and prefix.
@@ -134,6 +155,14 @@ pub(crate) const ROLE: CustomType = CustomType {
         account_of(&arn).map(|_| value.clone()).ok_or_else(|| {
             "expected a role ARN such as arn:aws:iam::123456789012:role/monitor".to_owned()
         })
+    },
+    schema: string_schema,
+};
+
+const ACCOUNT: CustomType = CustomType {
+    read: |value| {
+        let expected = || "expected 12 digits in quotes, such as \"123456789012\"".to_owned();
+        is_account(text(value)).then(|| value.clone()).ok_or_else(expected)
     },
     schema: string_schema,
 };

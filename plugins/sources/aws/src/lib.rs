@@ -8,8 +8,10 @@ mod declared;
 mod groups;
 mod instances;
 mod metrics;
+mod networks;
 mod partition;
 mod provider;
+mod security_groups;
 mod session;
 mod targets;
 #[cfg(test)]
@@ -23,7 +25,7 @@ use std::sync::Arc;
 
 use kit::{CheckContext, CheckKind, Probe, Prober, Shared};
 
-use cloud::Http;
+use cloud::{Http, findings::Reporter};
 
 pub use self::{
     action::ACTION,
@@ -35,13 +37,13 @@ use self::{declared::Declaration, provider::Aws};
 pub const KIND: CheckKind = CheckKind::of::<Sources>();
 
 /// Factory for AWS sources.
-struct Sources;
+struct Sources(Arc<Shared>);
 
 impl Prober for Sources {
     type Check = Declaration;
 
-    fn new(_: Arc<Shared>) -> Self {
-        Self
+    fn new(shared: Arc<Shared>) -> Self {
+        Self(shared)
     }
 
     fn probe(
@@ -53,6 +55,7 @@ impl Prober for Sources {
         let http = Http::new(settings.request_timeout())?;
         let clock = http.clock.clone();
         let session = session::Session::new(http, check.profile, check.accounts, &settings.regions);
-        Ok(cloud::probe(Aws { session, settings: settings.clone() }, settings, clock))
+        let reporter = Reporter::new(&self.0, &check_context.spec.id);
+        Ok(cloud::probe(Aws { session, settings: settings.clone() }, settings, clock, reporter))
     }
 }

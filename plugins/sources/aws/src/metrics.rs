@@ -2,12 +2,16 @@
 
 use aws_sdk_cloudwatch::{
     Client,
-    types::{Dimension, Metric, MetricDataQuery, MetricDataResult, MetricStat},
+    types::{
+        Dimension, Metric, MetricDataQuery, MetricDataResult, MetricStat,
+        builders::MetricStatBuilder,
+    },
 };
 use aws_smithy_types::DateTime;
 use cloud::{
     CallError, Caller, CostEstimate, ErrorClass, MetricMapping, MetricQuery, MetricTarget,
     PartialPoints, Points, Series, Service, names,
+    services::{ServiceSeries, Statistic},
 };
 
 use crate::{
@@ -53,6 +57,13 @@ pub(crate) const METRIC_MAPPINGS: &[MetricMapping] = &[
     // In milliseconds. The writer of a cluster has no data points.
     MetricMapping::new(&["aurora"], names::LAG, &[Series::mean("AuroraReplicaLag")])
         .converted(|lag, _| (lag >= 0.0).then_some(lag / 1_000.0)),
+    MetricMapping::new(
+        &["nat"],
+        names::NETWORK,
+        &[Series::sum("BytesInFromSource"), Series::sum("BytesInFromDestination")],
+    ),
+    MetricMapping::new(&["nat"], names::DROPS, &[Series::sum("PacketsDropCount")]),
+    MetricMapping::new(&["nat"], names::PORT_ERRORS, &[Series::sum("ErrorPortAllocation")]),
 ];
 
 #[expect(clippy::cast_precision_loss, reason = "a batch has at most 500")]
@@ -123,22 +134,41 @@ fn data_query(
     series: Series,
     batch: &MetricQuery,
 ) -> MetricDataQuery {
+    let stat =
+        batch.custom.as_ref().map_or_else(|| resource_stat(metric_target, series), service_stat);
+    let period = i32::try_from(batch.step.0 / 1_000).unwrap_or(i32::MAX);
+    MetricDataQuery::builder().id(id).metric_stat(stat.period(period).build()).build()
+}
+
+fn resource_stat(metric_target: &MetricTarget, series: Series) -> MetricStatBuilder {
     let (namespace, dimension) = match metric_target.class {
         "instance" | "windows" => ("AWS/EC2", "InstanceId"),
         "volume" => ("AWS/EBS", "VolumeId"),
+        "nat" => ("AWS/NATGateway", "NatGatewayId"),
         _ => ("AWS/RDS", "DBInstanceIdentifier"),
     };
     let (namespace, name) = series.name.split_once('/').unwrap_or((namespace, series.name));
     let dimension = Dimension::builder().name(dimension).value(&metric_target.handle).build();
     let metric =
         Metric::builder().namespace(namespace).metric_name(name).dimensions(dimension).build();
-    let period = i32::try_from(batch.step.0 / 1_000).unwrap_or(i32::MAX);
-    let stat = MetricStat::builder()
-        .metric(metric)
-        .period(period)
-        .stat(if series.is_sum { "Sum" } else { "Average" })
-        .build();
-    MetricDataQuery::builder().id(id).metric_stat(stat).build()
+    MetricStat::builder().metric(metric).stat(if series.is_sum { "Sum" } else { "Average" })
+}
+
+fn service_stat(series: &ServiceSeries) -> MetricStatBuilder {
+    let mut metric =
+        Metric::builder().namespace(&series.service.namespace).metric_name(&series.metric.name);
+    for (name, value) in &series.service.dimensions {
+        metric = metric.dimensions(Dimension::builder().name(name).value(value).build());
+    }
+    MetricStat::builder().metric(metric.build()).stat(match series.metric.statistic {
+        Statistic::Average => "Average",
+        Statistic::Minimum => "Minimum",
+        Statistic::Maximum => "Maximum",
+        Statistic::Rate => "Sum",
+        Statistic::P50 => "p50",
+        Statistic::P95 => "p95",
+        Statistic::P99 => "p99",
+    })
 }
 
 #[cfg(test)]

@@ -4,7 +4,10 @@ use std::sync::Arc;
 
 use cloud::{
     CallError, Caller, CostEstimate, ErrorClass, Kind, Listing, MetricMapping, MetricQuery,
-    PartialPoints, Provider, Scope, cost::Export, declared::Settings,
+    PartialPoints, Provider, Scope,
+    cost::Export,
+    declared::Settings,
+    firewall::{Exposure, Interface},
 };
 use futures_util::future::{BoxFuture, FutureExt};
 use object_store::{ClientOptions, RetryConfig, aws::AmazonS3Builder, path::Path};
@@ -12,14 +15,22 @@ use object_store::{ClientOptions, RetryConfig, aws::AmazonS3Builder, path::Path}
 use crate::{
     balancers, databases,
     declared::bucket_of,
-    groups, instances, metrics, partition,
+    groups, instances, metrics, networks, partition, security_groups,
     session::{STS, Session},
     volumes,
     zones::EC2,
 };
 
-const PARTS: [Kind; 5] =
-    [Kind::Instance, Kind::Volume, Kind::Balancer, Kind::Database, Kind::Group];
+const PARTS: [Kind; 8] = [
+    Kind::Instance,
+    Kind::Volume,
+    Kind::Balancer,
+    Kind::Database,
+    Kind::Group,
+    Kind::Subnet,
+    Kind::Nat,
+    Kind::Vpn,
+];
 
 /// The AWS provider.
 pub(crate) struct Aws {
@@ -133,6 +144,9 @@ impl Provider for Aws {
             Some(Kind::Balancer) => balancers::list(session, caller).boxed(),
             Some(Kind::Database) => databases::list(session, caller).boxed(),
             Some(Kind::Group) => groups::list(session, caller).boxed(),
+            Some(Kind::Subnet) => networks::subnets(session, caller).boxed(),
+            Some(Kind::Nat) => networks::nats(session, caller).boxed(),
+            Some(Kind::Vpn) => networks::vpns(session, caller).boxed(),
             _ => instances::list(session, caller).boxed(),
         };
         Box::pin(async move {
@@ -143,6 +157,14 @@ impl Provider for Aws {
                 .for_each(|resource| resource.region = Some(caller.region.clone()));
             Ok(listing)
         })
+    }
+
+    fn exposures<'a>(
+        &'a self,
+        caller: &'a Caller,
+        interfaces: &'a [Interface],
+    ) -> BoxFuture<'a, Result<Vec<Exposure>, CallError>> {
+        security_groups::exposures(&self.session, caller, interfaces).boxed()
     }
 
     fn metric_mappings(&self) -> &'static [MetricMapping] {
@@ -169,11 +191,11 @@ impl Provider for Aws {
         self.bucket().boxed()
     }
 
-    /// Exports identify instances and volumes by id or ARN, and all other resources by ARN.
+    /// Exports identify EC2 resources by id or ARN, and all other resources by ARN.
     fn billed_as(&self, exported: &str) -> String {
         let last = cloud::json::last_segment(exported);
-        let is_ec2 =
-            exported.contains(":ec2:") && (last.starts_with("i-") || last.starts_with("vol-"));
+        let is_ec2 = exported.contains(":ec2:")
+            && ["i-", "vol-", "nat-", "vpn-"].iter().any(|prefix| last.starts_with(prefix));
         if is_ec2 { last } else { exported }.to_lowercase()
     }
 }

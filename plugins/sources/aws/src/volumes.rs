@@ -8,6 +8,7 @@ use aws_sdk_ec2::{
 };
 use cloud::{
     CallError, Caller, CloudResource, ErrorClass, Kind, Listing, MetricTarget, State, Usage,
+    findings::ENCRYPTION,
 };
 
 use crate::{
@@ -96,6 +97,7 @@ fn to_resource(
         handle: id.to_owned(),
         ..MetricTarget::default()
     });
+    resource.posture.require(ENCRYPTION, volume.encrypted(), "the EBS volume is not encrypted");
     resource.usage = if phase(volume) == "available" { Usage::Unattached } else { Usage::Used };
     (resource.tags, resource.billed_as) = (Some(tags), Some(id.to_owned()));
     resource

@@ -1,6 +1,11 @@
 //! Azure SQL databases, and PostgreSQL and MySQL flexible servers.
 
-use cloud::{CallError, CloudResource, Kind, State, Usage, json::text};
+use cloud::{
+    CallError, CloudResource, Kind, State, Usage,
+    findings::{BACKUPS, Verdict},
+    firewall::Interface,
+    json::text,
+};
 use serde_json::Value;
 
 use crate::{
@@ -37,6 +42,18 @@ pub(crate) fn to_resource(database: &Value) -> Result<Option<CloudResource>, Cal
         if ["Paused", "Stopped"].contains(&state) { Usage::Stopped } else { Usage::Used };
     resource.metric_target =
         (resource.usage == Usage::Used).then(|| metric_target(class, database, &resource));
+    // Automated backups of these services cannot be disabled.
+    resource.posture.verdicts.push((BACKUPS, Verdict::Pass));
+    let id = text(&database["id"]);
+    let (server, port) = match engine {
+        // The id of a SQL database is that of its server, followed by `/databases/NAME`.
+        "sql" => (id.rsplitn(3, '/').last().unwrap_or(id), 1433),
+        "postgres" => (id, 5432),
+        _ => (id, 3306),
+    };
+    let endpoint =
+        Interface { handle: server.to_owned(), port: Some(port), ..Interface::default() };
+    resource.posture.interfaces.push(endpoint);
     Ok(Some(resource))
 }
 

@@ -6,6 +6,7 @@ use cloud::{
     Credential,
     declared::{self, Common, MAX_ACCOUNTS, string_schema, url_safe_name},
     json::text,
+    services::declared as service,
 };
 use kit::{CheckContext, Shared};
 use model::{
@@ -16,7 +17,7 @@ use reqwest::Url;
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
-use crate::identity::Identity;
+use crate::{identity::Identity, metrics::NO_PERCENTILES};
 
 /// See [`Check::ABOUT`].
 #[derive(Debug, Clone, Deserialize)]
@@ -52,6 +53,17 @@ fn secret_destinations() -> Vec<SecretDestination> {
     let login = Url::parse("https://login.microsoftonline.com").expect("the URL is valid");
     RequestRouting::new(Vec::new(), None, true).destinations(&login)
 }
+
+const SERVICE: &[Key] = &[
+    service::NAME,
+    Key::new("resource", ValueType::Custom(&RESOURCE), "Azure's id of the resource.").required(),
+    service::NAMESPACE,
+    service::DIMENSIONS,
+    service::METRICS,
+    service::WINDOW,
+    service::LABELS,
+    service::OWN_THRESHOLDS,
+];
 
 impl Check for Declaration {
     const NAME: &'static str = "azure";
@@ -98,6 +110,11 @@ sources:
         declared::LIMITS,
         declared::METRICS,
         Key::new(
+            "services",
+            ValueType::List(service::MAX_SERVICES, &ValueType::Object(SERVICE)),
+            service::ABOUT,
+        ),
+        Key::new(
             "cost",
             ValueType::Object(&[
                 Key::new(
@@ -121,6 +138,12 @@ sources:
 
     fn validate(document: &Map<String, Value>, found: &mut KeyProblems) {
         declared::validate(document, found);
+        service::validate_each(document, found, |entry, found| {
+            let mut metrics = service::entries(&entry["metrics"]);
+            if metrics.any(|(_, metric)| text(&metric["statistic"]).starts_with('p')) {
+                found.add("metrics", NO_PERCENTILES);
+            }
+        });
         if document.contains_key("client_secret") && document.contains_key("client_secret_file") {
             found.add("client_secret_file", "set this or `client_secret`, not both");
         }
@@ -156,6 +179,20 @@ const ID: CustomType = CustomType {
         Ok(text(&url_safe_name(value, "-.", "an id such as 291bba3f-e0a5-47bc-a099-3bdcb2a50a05")?)
             .to_lowercase()
             .into())
+    },
+    schema: string_schema,
+};
+
+/// A resource id. It becomes the path of a URL, so it must not be able to leave its subscription.
+const RESOURCE: CustomType = CustomType {
+    read: |value| {
+        let id = model::decode::text(2_000)(value)?.to_lowercase();
+        let is_id = id.starts_with("/subscriptions/")
+            && id.contains("/providers/")
+            && !id.contains(['%', '\\'])
+            && id.split('/').skip(1).all(|segment| !["", ".", ".."].contains(&segment));
+        let expected = "expected /subscriptions/ID/resourceGroups/GROUP/providers/TYPE/NAME";
+        is_id.then(|| value.clone()).ok_or_else(|| expected.to_owned())
     },
     schema: string_schema,
 };

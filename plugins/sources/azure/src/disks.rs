@@ -1,6 +1,10 @@
 //! Managed disks. Azure reports no health for them; a VM whose disk fails becomes unavailable.
 
-use cloud::{CallError, CloudResource, Kind, State, Usage, json::text};
+use cloud::{
+    CallError, CloudResource, Kind, State, Usage,
+    findings::{ENCRYPTION, Verdict},
+    json::text,
+};
 use serde_json::Value;
 
 use crate::graph;
@@ -11,6 +15,8 @@ pub(crate) fn to_resource(disk: &Value) -> Result<CloudResource, CallError> {
     let state = text(&disk["properties"]["diskState"]);
     let mut resource = graph::to_resource(Kind::Volume, None, disk, Ok(state_health(state)))?;
     resource.usage = if state == "Unattached" { Usage::Unattached } else { Usage::Used };
+    // Server-side encryption of managed disks cannot be disabled.
+    resource.posture.verdicts.push((ENCRYPTION, Verdict::Pass));
     Ok(resource)
 }
 

@@ -5,10 +5,12 @@ mod balancers;
 mod databases;
 mod declared;
 mod disks;
+mod firewalls;
 mod graph;
 mod identity;
 mod machines;
 mod metrics;
+mod networks;
 mod provider;
 mod session;
 #[cfg(test)]
@@ -18,7 +20,7 @@ use std::sync::Arc;
 
 use kit::{CheckContext, CheckKind, Probe, Prober, Shared};
 
-use cloud::{Http, json::endpoint};
+use cloud::{Http, findings::Reporter, json::endpoint};
 
 use self::{declared::Declaration, provider::Azure, session::Session};
 
@@ -47,6 +49,7 @@ impl Prober for Sources {
         let session = Session::new(http, endpoint("AZURE_ENDPOINT_URL")?, identity);
         let azure =
             Azure { session, subscriptions: check.subscriptions, settings: settings.clone() };
-        Ok(cloud::probe(azure, settings, clock))
+        let reporter = Reporter::new(&self.0, &check_context.spec.id);
+        Ok(cloud::probe(azure, settings, clock, reporter))
     }
 }

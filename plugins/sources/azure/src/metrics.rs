@@ -5,6 +5,7 @@ use cloud::{
     MetricTarget, PartialPoints, Points, Series, Service,
     json::{items, number, text},
     names,
+    services::{ServiceSeries, Statistic},
 };
 use reqwest::Url;
 use serde_json::{Value, json};
@@ -12,7 +13,8 @@ use serde_json::{Value, json};
 use crate::{
     databases::{MYSQL, POSTGRES, SQL, SQL_WITHOUT_STORAGE},
     machines::{MACHINE, MEMBER},
-    session::Session,
+    networks::NAT,
+    session::{RESOURCE_MANAGER, Session, management_url},
 };
 
 const MONITOR: Service = Service { name: "monitor", per_second: 5.0, is_shared: false };
@@ -20,6 +22,7 @@ const MONITOR: Service = Service { name: "monitor", per_second: 5.0, is_shared: 
 pub(crate) const MAX_RESOURCES: usize = 50;
 /// US dollars per call. It is not documented whether a batch counts as one call, so each resource is counted.
 pub(crate) const PRICE: f64 = 0.01 / 1_000.0;
+pub(crate) const NO_PERCENTILES: &str = "Azure Monitor has no percentiles; use `maximum`";
 const MACHINES: &[&str] = &[MACHINE, MEMBER];
 
 pub(crate) const METRIC_MAPPINGS: &[MetricMapping] = &[
@@ -53,6 +56,8 @@ pub(crate) const METRIC_MAPPINGS: &[MetricMapping] = &[
         &[Series::mean("physical_replication_delay_in_seconds")],
     ),
     MetricMapping::new(&[MYSQL], names::LAG, &[Series::mean("replication_lag")]),
+    MetricMapping::new(&[NAT], names::NETWORK, &[Series::sum("ByteCount")]),
+    MetricMapping::new(&[NAT], names::DROPS, &[Series::sum("PacketDropCount")]),
 ];
 
 /// Builds the metric target of a row. Its class, up to any `#`, is the resource type and metric namespace.
@@ -79,6 +84,9 @@ pub(crate) async fn measure(
     caller: &Caller,
     batch: &MetricQuery,
 ) -> Result<PartialPoints, CallError> {
+    if let Some(series) = &batch.custom {
+        return measure_service(session, caller, batch, series).await;
+    }
     let Some(first) = batch.meters.first() else { return Ok(PartialPoints::default()) };
     let ids: Vec<&str> =
         batch.meters.iter().map(|metric_target| metric_target.handle.as_str()).collect();
@@ -126,6 +134,57 @@ pub(crate) async fn measure(
     Ok((points, error))
 }
 
+/// Reads a metric of a managed service. Unlike the batch API, Resource Manager needs no region.
+async fn measure_service(
+    session: &Session,
+    caller: &Caller,
+    batch: &MetricQuery,
+    series: &ServiceSeries,
+) -> Result<PartialPoints, CallError> {
+    let aggregation = match series.metric.statistic {
+        Statistic::Average => "average",
+        Statistic::Minimum => "minimum",
+        Statistic::Maximum => "maximum",
+        Statistic::Rate => "total",
+        Statistic::P50 | Statistic::P95 | Statistic::P99 => {
+            return Err(CallError::new(ErrorClass::Permanent, NO_PERCENTILES));
+        }
+    };
+    let service = &series.service;
+    let conditions: Vec<String> = service
+        .dimensions
+        .iter()
+        .map(|(name, value)| format!("{name} eq '{}'", value.replace('\'', "''")))
+        .collect();
+    let filter = conditions.join(" and ");
+    let span = format!("{}/{}", batch.from, batch.to);
+    let mut query = vec![
+        ("api-version", "2024-02-01"),
+        ("timespan", span.as_str()),
+        ("interval", interval(batch)),
+        ("metricnamespace", service.namespace.as_str()),
+        ("metricnames", series.metric.name.as_str()),
+        ("aggregation", aggregation),
+        ("$filter", filter.as_str()),
+    ];
+    query.retain(|(_, value)| !value.is_empty());
+    let url = management_url(
+        &format!("{}/providers/Microsoft.Insights/metrics", service.resource),
+        &query,
+    );
+    let response = session.call(caller, RESOURCE_MANAGER, &url, None).await?;
+    let metric = items(&response["value"])
+        .first()
+        .ok_or_else(|| CallError::invalid_response("`value` is missing"))?;
+    let data = items(&metric["timeseries"]).iter().flat_map(|series| items(&series["data"]));
+    let points = data.filter_map(|point| number(&point[aggregation])).collect();
+    Ok((Points::from([((0, 0), points)]), metric_error(metric)))
+}
+
+fn interval(batch: &MetricQuery) -> &'static str {
+    if batch.step.0 < 3_600_000 { "PT5M" } else { "PT1H" }
+}
+
 /// Finds the series that an error names as unknown. The message may be truncated within the name.
 fn unknown_metric(error: &CallError, series: &[Series]) -> Option<usize> {
     let text = error.to_string();
@@ -161,7 +220,7 @@ fn url(
         ("api-version", "2024-02-01"),
         ("starttime", &batch.from.to_string()),
         ("endtime", &batch.to.to_string()),
-        ("interval", if batch.step.0 < 3_600_000 { "PT5M" } else { "PT1H" }),
+        ("interval", interval(batch)),
         ("metricnamespace", metric_target.class.split('#').next().unwrap_or_default()),
         ("metricnames", &names.join(",")),
         ("aggregation", "average,total"),
@@ -171,10 +230,31 @@ fn url(
 
 #[cfg(test)]
 mod tests {
-    use cloud::testing::{MockResponse, caller, metric_query};
+    use cloud::testing::{MockResponse, caller, metric_query, service_query};
 
     use super::*;
     use crate::testing::MockAzure;
+
+    #[tokio::test]
+    async fn a_service_is_selected_by_its_quoted_dimensions() {
+        let mock = MockAzure::start(|request| {
+            assert_eq!(request.path, "/bus/providers/Microsoft.Insights/metrics");
+            assert!(
+                request
+                    .query
+                    .ends_with("PT5M&metricnames=In&aggregation=total&$filter=Entity eq 'a''b'&")
+            );
+            MockResponse::new(
+                200,
+                json!({"value": [{"timeseries": [{"data": [{"total": 7}, {}]}]}]}),
+            )
+        })
+        .await;
+        let batch = service_query(json!({"resource": "/bus", "dimensions": {"Entity": "a'b"},
+            "metrics": {"m": {"name": "In", "statistic": "rate"}}}));
+        let read = measure(&mock.azure.session, &caller("sub", "all"), &batch).await;
+        assert_eq!(read, Ok((Points::from([((0, 0), vec![7.0])]), None)));
+    }
 
     #[tokio::test]
     async fn failed_metric_in_a_successful_response_is_reported() {

@@ -4,9 +4,10 @@ use std::sync::Arc;
 
 use cloud::{
     CallError, Caller, CostEstimate, ErrorClass, Kind, Listing, MetricMapping, MetricQuery,
-    Paginator, PartialPoints, Provider, Scope,
+    PartialPoints, Provider, Scope,
     cost::{EXPORT_TIMEOUT, Export},
     declared::{Settings, url_safe_name},
+    firewall::{Exposure, Interface},
     json::text,
 };
 use futures_util::future::{BoxFuture, FutureExt, ready};
@@ -15,15 +16,17 @@ use object_store::{ClientOptions, RetryConfig, azure::MicrosoftAzureBuilder, pat
 use crate::{
     balancers, databases,
     declared::container_of,
-    disks,
+    disks, firewalls,
     graph::{self, type_of},
-    machines, metrics,
-    session::{Audience, RESOURCE_MANAGER, Session, link, management_url},
+    machines, metrics, networks,
+    session::{Audience, Session, management_url},
 };
 
-/// All kinds except load balancers share one listing, because Resource Graph has a low quota. Load balancers are
+/// Most kinds share one listing, because Resource Graph has a low quota. Load balancers are
 /// separate because gateways respond slowly.
 const RESOURCES: &str = "resources";
+/// The listing of subnets, NAT gateways and VPNs, which need further permissions.
+const NETWORKS: &str = "networks";
 
 /// The Azure provider.
 pub(crate) struct Azure {
@@ -47,6 +50,7 @@ impl Azure {
     fn scopes_of(&self, subscription: &str) -> Vec<Scope> {
         let parts = [
             (RESOURCES, !self.types().is_empty()),
+            (NETWORKS, !networks::types(self).is_empty()),
             (Kind::Balancer.config_name(), self.settings.has_kind(Kind::Balancer)),
         ];
         parts
@@ -57,32 +61,15 @@ impl Azure {
     }
 
     async fn accessible_subscriptions(&self, caller: &Caller) -> Result<Vec<String>, CallError> {
-        let (mut url, mut paginator, mut all) = (
-            management_url("/subscriptions", &[("api-version", "2022-12-01")]),
-            Paginator::default(),
-            Vec::new(),
-        );
-        loop {
-            let page = self.session.call(caller, RESOURCE_MANAGER, &url, None).await?;
-            let listed = page["value"]
-                .as_array()
-                .ok_or_else(|| CallError::invalid_response("`value` is missing"))?;
-            for subscription in
-                listed.iter().filter(|one| !["Disabled", "Deleted"].contains(&text(&one["state"])))
-            {
-                all.push(
-                    text(
-                        &url_safe_name(&subscription["subscriptionId"], "-", "a subscription")
-                            .map_err(CallError::invalid_response)?,
-                    )
-                    .to_lowercase(),
-                );
+        let url = management_url("/subscriptions", &[("api-version", "2022-12-01")]);
+        let mut all = Vec::new();
+        for subscription in self.session.list(caller, url).await? {
+            if !["Disabled", "Deleted"].contains(&text(&subscription["state"])) {
+                let id = url_safe_name(&subscription["subscriptionId"], "-", "a subscription");
+                all.push(text(&id.map_err(CallError::invalid_response)?).to_lowercase());
             }
-            if !paginator.advance(page["nextLink"].as_str(), all.len())? {
-                return Ok(all);
-            }
-            url = link(text(&page["nextLink"]))?;
         }
+        Ok(all)
     }
 
     async fn resources(&self, caller: &Caller) -> Result<Listing, CallError> {
@@ -147,11 +134,27 @@ impl Provider for Azure {
         caller: &'a Caller,
         scope: &'a Scope,
     ) -> BoxFuture<'a, Result<Listing, CallError>> {
-        if scope.part == RESOURCES {
-            self.resources(caller).boxed()
-        } else {
-            balancers::list(self, caller).boxed()
+        match scope.part.as_str() {
+            RESOURCES => self.resources(caller).boxed(),
+            NETWORKS => networks::list(self, caller).boxed(),
+            _ => balancers::list(self, caller).boxed(),
         }
+    }
+
+    fn part_of(&self, kind: Kind) -> &'static str {
+        match kind {
+            Kind::Instance | Kind::Volume | Kind::Database | Kind::Group => RESOURCES,
+            Kind::Subnet | Kind::Nat | Kind::Vpn => NETWORKS,
+            other => other.config_name(),
+        }
+    }
+
+    fn exposures<'a>(
+        &'a self,
+        caller: &'a Caller,
+        interfaces: &'a [Interface],
+    ) -> BoxFuture<'a, Result<Vec<Exposure>, CallError>> {
+        firewalls::exposures(&self.session, caller, interfaces).boxed()
     }
 
     fn metric_mappings(&self) -> &'static [MetricMapping] {

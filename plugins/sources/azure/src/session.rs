@@ -5,7 +5,8 @@
 use std::time::{Duration, SystemTime};
 
 use cloud::{
-    CallError, Caller, Credential, ErrorClass, Http, Reply, SecretWatch, Service, TokenCache,
+    CallError, Caller, Credential, ErrorClass, Http, Paginator, Reply, SecretWatch, Service,
+    TokenCache,
     json::{self, text, with_endpoint},
 };
 use reqwest::{Method, Url};
@@ -76,6 +77,25 @@ impl Session {
             ErrorClass::Transient,
             format!("{}: the asynchronous operation did not complete in time", service.name),
         ))
+    }
+
+    /// Follows the pages of a Resource Manager list.
+    pub(crate) async fn list(
+        &self,
+        caller: &Caller,
+        mut url: Url,
+    ) -> Result<Vec<Value>, CallError> {
+        let mut paginator = Paginator::default();
+        let mut all = Vec::new();
+        loop {
+            let mut page = self.call(caller, RESOURCE_MANAGER, &url, None).await?;
+            let missing = || CallError::invalid_response("`value` is missing");
+            all.append(page["value"].as_array_mut().ok_or_else(missing)?);
+            if !paginator.advance(page["nextLink"].as_str(), all.len())? {
+                return Ok(all);
+            }
+            url = link(text(&page["nextLink"]))?;
+        }
     }
 
     /// Returns the response body, or the 202 reply with the location to poll.

@@ -48,6 +48,26 @@ impl MockAzure {
         }
     }
 
+    /// Serves these rows and other responses, which are matched by path suffix.
+    pub(crate) async fn with(rows: &[Value], others: &[(&'static str, MockResponse)]) -> Self {
+        let (rows, others) = (rows.to_vec(), others.to_vec());
+        Self::start(move |request| {
+            match others.iter().find(|(path, _)| request.path.ends_with(path)) {
+                Some((_, response)) => response.clone(),
+                None => MockResponse::new(
+                    200,
+                    page(
+                        &rows
+                            .iter()
+                            .filter(|row| request.body.contains(&format!("'{}'", type_of(row))))
+                            .collect::<Vec<_>>(),
+                    ),
+                ),
+            }
+        })
+        .await
+    }
+
     pub(crate) async fn list(&self, part: &str) -> Result<Listing, CallError> {
         self.azure.list(&caller("sub", "all"), &Scope::new("sub", "all", part)).await
     }
@@ -75,20 +95,5 @@ pub(crate) async fn listed(
     rows: &[Value],
     others: &[(&'static str, MockResponse)],
 ) -> Listing {
-    let (rows, others) = (rows.to_vec(), others.to_vec());
-    let mock_azure = MockAzure::start(move |request| {
-        match others.iter().find(|(path, _)| request.path.ends_with(path)) {
-            Some((_, response)) => response.clone(),
-            None => MockResponse::new(
-                200,
-                page(
-                    &rows
-                        .iter()
-                        .filter(|row| request.body.contains(&format!("'{}'", type_of(row))))
-                        .collect::<Vec<_>>(),
-                ),
-            ),
-        }
-    });
-    mock_azure.await.list(part).await.unwrap()
+    MockAzure::with(rows, others).await.list(part).await.unwrap()
 }

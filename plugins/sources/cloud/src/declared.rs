@@ -1,6 +1,6 @@
 //! Configuration keys common to all cloud sources.
 
-use std::{collections::BTreeMap, path::PathBuf, time::Duration};
+use std::{collections::BTreeMap, path::PathBuf, sync::Arc, time::Duration};
 
 use model::{
     Millis,
@@ -13,14 +13,27 @@ use model::{
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
-use crate::{CloudResource, Kind, names};
+use crate::{
+    CloudResource, Kind, Scope, names, networks,
+    services::{self, ManagedService},
+};
 
 /// Maximum number of accounts, projects or subscriptions per source.
 pub const MAX_ACCOUNTS: usize = 500;
 const MAX_REGIONS: usize = 100;
 const SECOND: Millis = Millis::from_secs(1);
 const DAY: Millis = Millis::from_secs(86_400);
-const KINDS: [&str; 5] = ["instances", "volumes", "balancers", "databases", "groups"];
+const KINDS: [&str; 9] = [
+    "instances",
+    "volumes",
+    "balancers",
+    "databases",
+    "groups",
+    "subnets",
+    "nats",
+    "vpns",
+    "services",
+];
 
 /// `regions`.
 pub const REGIONS: Key =
@@ -30,7 +43,8 @@ pub const REGIONS: Key =
 pub const RESOURCE_KINDS: Key = Key::new(
     "kinds",
     ValueType::List(KINDS.len(), &ValueType::OneOf("kind", &KINDS)),
-    "Resource kinds to monitor: instances, volumes, balancers, databases, groups. Default: all.",
+    "Resource kinds to monitor. Default: instances, volumes, balancers, databases and groups. Subnets, nats and vpns \
+     need further permissions. Declared services are always monitored.",
 );
 /// `targets`.
 pub const TARGETS: Key = Key::new(
@@ -141,6 +155,7 @@ pub struct Common {
     calls_per_second: Option<u32>,
     limits: Option<Value>,
     metrics: MetricSettings,
+    services: Vec<ManagedService>,
     cost: Option<Cost>,
 }
 
@@ -223,7 +238,10 @@ pub struct Settings {
     pub(crate) refresh: Duration,
     pub(crate) ttl: Duration,
     pub(crate) calls_per_second: f64,
-    pub(crate) thresholds: BTreeMap<String, Threshold>,
+    thresholds: BTreeMap<String, Threshold>,
+    /// The thresholds of single services, by name.
+    service_thresholds: BTreeMap<String, BTreeMap<String, Threshold>>,
+    pub(crate) services: BTreeMap<Scope, Arc<ManagedService>>,
     pub(crate) metrics: MetricSettings,
 }
 
@@ -236,6 +254,12 @@ impl Common {
     pub fn settings(self, cloud: &'static str, source: &str) -> Result<Settings, String> {
         let tags = self.tags.as_deref().map_or(Ok(Selector::ALL), str::parse);
         let refresh = self.refresh.unwrap_or(Millis::from_secs(30));
+        let mut service_thresholds = BTreeMap::new();
+        for service in &self.services {
+            if let Some(written) = &service.thresholds {
+                service_thresholds.insert(service.name.clone(), thresholds(written)?);
+            }
+        }
         Ok(Settings {
             cloud,
             source: source.to_owned(),
@@ -247,6 +271,8 @@ impl Common {
             ttl: self.ttl.unwrap_or(refresh.times(4)).as_duration(),
             calls_per_second: self.calls_per_second.unwrap_or(100).into(),
             thresholds: self.limits.as_ref().map(thresholds).transpose()?.unwrap_or_default(),
+            service_thresholds,
+            services: self.services.into_iter().map(|one| (one.scope(), Arc::new(one))).collect(),
             metrics: self.metrics,
             cost: self.cost,
         })
@@ -260,9 +286,25 @@ impl Settings {
         if kind == Kind::Target && !self.has_targets {
             return false;
         }
-        kind == Kind::Budget
-            || self.kinds.is_empty()
-            || self.kinds.iter().any(|word| word == kind.config_name())
+        let is_listed = self.kinds.iter().any(|word| word == kind.config_name());
+        match kind {
+            Kind::Budget | Kind::Service => true,
+            // The basic role does not allow listing these.
+            Kind::Subnet | Kind::Nat | Kind::Vpn => is_listed,
+            _ => is_listed || self.kinds.is_empty(),
+        }
+    }
+
+    /// Returns the thresholds of a resource: a service's own override `limits`, which override the defaults.
+    pub(crate) fn thresholds_of(&self, resource: &CloudResource) -> BTreeMap<String, Threshold> {
+        let mut all = self.thresholds.clone();
+        if let Some((metric, threshold)) = networks::default_threshold(resource.kind) {
+            all.entry(metric.to_owned()).or_insert(threshold);
+        }
+        if resource.kind == Kind::Service {
+            all.extend(self.service_thresholds.get(&resource.name).cloned().unwrap_or_default());
+        }
+        all
     }
 
     /// Returns true if the region is monitored.
@@ -301,6 +343,7 @@ pub fn validate(document: &Map<String, Value>, found: &mut KeyProblems) {
             "must be at least twice `refresh`, or all resources become UNKNOWN between two listings",
         );
     }
+    services::declared::validate(document, found);
     let Some(cost) = document.get("cost").and_then(Value::as_object) else { return };
     if cost.contains_key("export") == cost.contains_key("folder") {
         found.add("cost", "set either `export` or `folder`");
@@ -384,7 +427,7 @@ const CURRENCY: CustomType = CustomType {
     schema: || json!({"type": "string", "pattern": "^[A-Za-z]{3}$"}),
 };
 
-const THRESHOLDS: CustomType = CustomType {
+pub(crate) const THRESHOLDS: CustomType = CustomType {
     read: |value| thresholds(value).map(|_| value.clone()),
     schema: || json!({"type": "object", "additionalProperties": {"type": "object"}}),
 };

@@ -6,7 +6,10 @@
 
 pub mod cost;
 pub mod declared;
+pub mod findings;
+pub mod firewall;
 pub mod json;
+pub mod services;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
 pub mod xml;
@@ -17,6 +20,7 @@ mod clock;
 mod http;
 mod inventory;
 mod metrics;
+mod networks;
 mod probe;
 mod provider;
 mod resource;

@@ -10,8 +10,9 @@ use tokio::time::Instant;
 use crate::{
     Clock, Provider,
     declared::Settings,
+    findings::Reporter,
     inventory::Inventory,
-    metrics,
+    metrics, services,
     source::{Cloud, CloudSource},
 };
 
@@ -30,9 +31,14 @@ pub const METRICS: &[Metric] = &[
 
 /// Creates the probe of a cloud source, which also provides the source itself.
 #[must_use]
-pub fn probe(provider: impl Provider, settings: Settings, clock: Clock) -> Arc<dyn Probe> {
+pub fn probe(
+    provider: impl Provider,
+    settings: Settings,
+    clock: Clock,
+    reporter: Option<Reporter>,
+) -> Arc<dyn Probe> {
     Arc::new(CloudSource {
-        cloud: Cloud::new(Box::new(provider), settings, clock),
+        cloud: Cloud::new(Box::new(provider), settings, clock, reporter),
         use_cloud_runtime: true,
     })
 }
@@ -51,9 +57,7 @@ fn check_source(cloud: &Cloud) -> ProbeResult {
     let inventory = cloud.inventory.read();
     let failing = failing(&inventory);
     let works = inventory.listings.iter().any(|(scope, listing_state)| {
-        listing_state.is_available()
-            && listing_state.problem().is_none()
-            && *scope != crate::cost::scope(&cloud.settings)
+        listing_state.is_available() && listing_state.problem().is_none() && !scope.is_declared()
     });
     if inventory.is_starting() && (failing.is_empty() || !works || cloud.is_dry_run()) {
         let query = inventory.listings.values().filter(|listing_state| listing_state.is_polled);
@@ -67,9 +71,10 @@ fn check_source(cloud: &Cloud) -> ProbeResult {
         };
     }
     let plan = metrics::plan(cloud, &inventory);
-    let any_available = inventory.listings.iter().any(|(scope, listing_state)| {
-        listing_state.is_available() && *scope != crate::cost::scope(&cloud.settings)
-    });
+    let any_available = inventory
+        .listings
+        .iter()
+        .any(|(scope, listing_state)| listing_state.is_available() && !scope.is_declared());
     let unmeasured =
         inventory.listings.values().find_map(|listing_state| listing_state.metrics_error.as_ref());
     let warnings = [
@@ -81,6 +86,7 @@ fn check_source(cloud: &Cloud) -> ProbeResult {
             .map(|error| format!("cannot read the billing export: {error}")),
         unmeasured.map(|error| format!("metrics are not read: {error}")),
         plan.budget_warning(),
+        services::account_warning(cloud, &inventory),
     ];
     let outcome = match (&failing[..], warnings.into_iter().flatten().next()) {
         ([first, ..], _) if !any_available => {

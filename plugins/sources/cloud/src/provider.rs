@@ -6,8 +6,11 @@ use futures_util::future::BoxFuture;
 use model::WallTime;
 
 use crate::{
-    CallError, Caller, CloudResource, CostEstimate, MetricMapping, MetricQuery, PartialPoints,
+    CallError, Caller, CloudResource, CostEstimate, Kind, MetricMapping, MetricQuery,
+    PartialPoints,
     cost::Export,
+    firewall::{Exposure, Interface},
+    services,
 };
 
 /// The API calls of one cloud. Each goes through the [`Caller`], which rate-limits, retries and counts it.
@@ -28,6 +31,18 @@ pub trait Provider: Send + Sync + 'static {
         caller: &'a Caller,
         scope: &'a Scope,
     ) -> BoxFuture<'a, Result<Listing, CallError>>;
+
+    /// Returns the [`Scope::part`] that lists a kind.
+    fn part_of(&self, kind: Kind) -> &'static str {
+        kind.config_name()
+    }
+
+    /// Reads the firewalls of interfaces from one listing, and returns an exposure for each, in order.
+    fn exposures<'a>(
+        &'a self,
+        caller: &'a Caller,
+        interfaces: &'a [Interface],
+    ) -> BoxFuture<'a, Result<Vec<Exposure>, CallError>>;
 
     /// Returns the available metrics.
     fn metric_mappings(&self) -> &'static [MetricMapping];
@@ -81,6 +96,15 @@ impl Scope {
             Self::ALL_REGIONS => self.account.clone(),
             region => format!("{} in {region}", self.account),
         }
+    }
+
+    pub(crate) fn is_service(&self) -> bool {
+        self.part.starts_with(services::PART_PREFIX)
+    }
+
+    /// Returns true if the resources come from the configuration, so listing them says nothing about the provider.
+    pub(crate) fn is_declared(&self) -> bool {
+        self.is_service() || self.part == Kind::Budget.config_name()
     }
 
     pub(crate) fn from_feed(feed: &str) -> Option<Self> {

@@ -9,7 +9,7 @@ use model::{
     spec::{MAX_LABELS, MAX_PARENTS},
 };
 
-use crate::{CallError, MetricTarget, State, declared::Settings};
+use crate::{CallError, MetricTarget, State, declared::Settings, findings::Posture};
 
 /// The kind of a cloud resource.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -28,6 +28,14 @@ pub enum Kind {
     Group,
     /// A monthly budget.
     Budget,
+    /// A subnet, or one of its address ranges.
+    Subnet,
+    /// A NAT gateway.
+    Nat,
+    /// A site-to-site VPN connection or tunnel.
+    Vpn,
+    /// An entry of `services`.
+    Service,
 }
 
 impl Kind {
@@ -43,6 +51,10 @@ impl Kind {
         self.parts().1
     }
 
+    pub(crate) const fn resource_type(self) -> ResourceType {
+        self.parts().2
+    }
+
     const fn parts(self) -> (&'static str, &'static str, ResourceType) {
         match self {
             Self::Instance => ("instance", "instances", ResourceType::CloudInstance),
@@ -52,6 +64,10 @@ impl Kind {
             Self::Database => ("database", "databases", ResourceType::Database),
             Self::Group => ("group", "groups", ResourceType::Workload),
             Self::Budget => ("budget", "budgets", ResourceType::Service),
+            Self::Subnet => ("subnet", "subnets", ResourceType::Service),
+            Self::Nat => ("nat", "nats", ResourceType::Service),
+            Self::Vpn => ("vpn", "vpns", ResourceType::Service),
+            Self::Service => ("service", "services", ResourceType::Service),
         }
     }
 }
@@ -112,6 +128,8 @@ pub struct CloudResource {
     pub billed_with: Option<SharedCost>,
     /// Usage, for waste detection.
     pub usage: Usage,
+    /// Security settings, for findings.
+    pub posture: Posture,
 }
 
 impl CloudResource {
@@ -133,6 +151,7 @@ impl CloudResource {
             billed_as: None,
             billed_with: None,
             usage: Usage::Used,
+            posture: Posture::default(),
         }
     }
 
@@ -158,17 +177,23 @@ impl CloudResource {
         let labels = self.labels(settings.cloud, account);
         let is_chosen = self.tags.is_none() || settings.tags.matches(&labels);
         let is_there = self.region.as_deref().is_none_or(|region| settings.has_region(region));
-        if !is_chosen || !is_there || !settings.has_kind(self.kind) {
+        // The filters narrow discovery, and a service is declared.
+        let is_included = self.kind == Kind::Service || is_chosen && is_there;
+        if !is_included || !settings.has_kind(self.kind) {
             return None;
         }
-        let mut spec =
-            ResourceSpec::fed(self.id.clone(), self.kind.parts().2, &sanitize(&self.name), feed);
+        let mut spec = ResourceSpec::fed(
+            self.id.clone(),
+            self.kind.resource_type(),
+            &sanitize(&self.name),
+            feed,
+        );
         spec.labels = self.limit_labels(labels, settings);
         spec.region = self.region.as_deref().map(sanitize);
         spec.depends_on = self.depends_on.iter().take(MAX_PARENTS).cloned().collect();
         let is_reachable = !self.address.is_empty() && self.usage == Usage::Used;
         spec.runtime = is_reachable.then(|| Runtime::at(sanitize(&self.address)));
-        spec.policy.thresholds.clone_from(&settings.thresholds);
+        spec.policy.thresholds = settings.thresholds_of(self);
         Some(spec)
     }
 

@@ -20,8 +20,8 @@ use tokio::{
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::{
-    Clock, Provider, Scope, calls::CallLimits, cost, declared::Settings, inventory::Inventory,
-    metrics::SpendTracker, watch,
+    Clock, Provider, Scope, calls::CallLimits, cost, declared::Settings, findings::Reporter,
+    inventory::Inventory, metrics::SpendTracker, watch,
 };
 
 /// Changes are batched for this long, because each change of a feed's status wakes every shard.
@@ -47,6 +47,7 @@ pub(crate) struct Cloud {
     pub(crate) provider: Box<dyn Provider>,
     pub(crate) settings: Settings,
     pub(crate) clock: Clock,
+    pub(crate) reporter: Option<Reporter>,
     pub(crate) limits: Arc<CallLimits>,
     pub(crate) spend: SpendTracker,
     pub(crate) inventory: RwLock<Inventory>,
@@ -63,7 +64,12 @@ pub(crate) struct CloudSource {
 }
 
 impl Cloud {
-    pub(crate) fn new(provider: Box<dyn Provider>, settings: Settings, clock: Clock) -> Arc<Self> {
+    pub(crate) fn new(
+        provider: Box<dyn Provider>,
+        settings: Settings,
+        clock: Clock,
+        reporter: Option<Reporter>,
+    ) -> Arc<Self> {
         let call_limits = CallLimits::new(settings.calls_per_second);
         let mut inventory = Inventory::default();
         inventory.billing.is_enabled = settings.cost.is_some();
@@ -71,6 +77,7 @@ impl Cloud {
             provider,
             settings,
             clock,
+            reporter,
             limits: call_limits,
             spend: SpendTracker::default(),
             inventory: RwLock::new(inventory),
@@ -93,7 +100,7 @@ impl Cloud {
         if *scope == cost::scope(&self.settings) {
             return self.settings.cost.as_ref().is_some_and(|cost| !cost.budgets.is_empty());
         }
-        self.provider.is_configured(scope)
+        self.settings.services.contains_key(scope) || self.provider.is_configured(scope)
     }
 
     fn notify(&self, listener: &dyn Listener) {
@@ -154,6 +161,13 @@ impl Source for CloudSource {
             match Scope::from_feed(feed).filter(|scope| self.cloud.is_configured(scope)) {
                 Some(scope) => inventory.inherit(row, scope, until),
                 None => inventory.retire(feed),
+            }
+        }
+        drop(inventory);
+        // A service that was listed before its values were inherited would be UNKNOWN for a round.
+        for scope in rows.iter().filter_map(|row| Scope::from_feed(row.spec.check.feed()?)) {
+            if let Some(service) = self.cloud.settings.services.get(&scope) {
+                watch::apply_listing(&self.cloud, &scope, Ok(service.list(&self.cloud)));
             }
         }
     }

@@ -13,9 +13,11 @@ use tokio_util::task::AbortOnDropHandle;
 use url::Url;
 
 use crate::{
-    Caller, CloudResource, Http, MetricQuery, MetricTarget, Series, State,
+    Caller, CloudResource, Http, MetricQuery, MetricTarget, Provider, Scope, Series, State,
     calls::CallLimits,
     declared::{Common, Settings},
+    findings::{self, Subject, Verdict},
+    services::ManagedService,
 };
 
 /// A mock server on loopback that stops when dropped.
@@ -127,9 +129,45 @@ pub fn metric_query(class: &'static str, handles: &[&str], series: &[Series]) ->
         meters: handles.iter().map(metric_target).collect(),
         unwatched: 0,
         series: series.to_vec(),
+        custom: None,
         from,
         to,
         step,
+    }
+}
+
+/// Builds the query for the first metric of an entry of `services`.
+#[must_use]
+pub fn service_query(service: Value) -> MetricQuery {
+    let service: ManagedService = serde_json::from_value(service).expect("a test's keys are valid");
+    let custom = Arc::new(service).series().next();
+    MetricQuery { custom, ..metric_query("", &[""], &[Series::mean("")]) }
+}
+
+/// Lists and assesses a scope, and asserts each resource's verdict on a rule: `pass`, `none`, `unknown: ` and part of the
+/// reason, or the end of the evidence.
+pub async fn assert_verdicts(
+    provider: &dyn Provider,
+    scope: &Scope,
+    rule: &str,
+    expected: &[&str],
+) {
+    let caller = caller(&scope.account, &scope.region);
+    let mut listing = provider.list(&caller, scope).await.expect("the listing succeeds");
+    let mut subjects: Vec<_> = listing.resources.iter_mut().map(Subject::take).collect();
+    findings::evaluate(provider, &caller, &mut subjects).await;
+    assert_eq!(subjects.len(), expected.len());
+    for (index, (subject, &expected)) in subjects.iter().zip(expected).enumerate() {
+        let verdict = subject.posture.verdicts.iter().find(|(id, _)| *id == rule);
+        let is_expected = match verdict.map(|(_, verdict)| verdict) {
+            Some(Verdict::Pass) => expected == "pass",
+            Some(Verdict::Fail(evidence)) => evidence.ends_with(expected),
+            Some(Verdict::NotAssessed(reason)) => {
+                expected.strip_prefix("unknown: ").is_some_and(|words| reason.contains(words))
+            }
+            Some(Verdict::Expected { .. }) | None => expected == "none",
+        };
+        assert!(is_expected, "resource {index} has {verdict:?}, not {expected:?}");
     }
 }
 

@@ -4,7 +4,7 @@ use std::{
     collections::BTreeMap,
     sync::{
         Arc,
-        atomic::{AtomicUsize, Ordering::Relaxed},
+        atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed},
     },
     time::Duration,
 };
@@ -12,6 +12,7 @@ use std::{
 use futures_util::future::{BoxFuture, FutureExt, pending, ready};
 use kit::{
     Probe, ProbeResult,
+    findings::{Assessment, FindingStore},
     source::{DiscoveredResource, FeedState, Listener, ResourceLookup, Source},
 };
 use model::{Outcome, Resource, ResourceId, health::Input, spec::MAX_LABELS};
@@ -24,6 +25,8 @@ use crate::{
     CallError, Caller, Clock, CloudResource, CostEstimate, ErrorClass, Kind, Listing,
     MetricMapping, MetricQuery, MetricTarget, PartialPoints, Provider, Scope, Series, State,
     cost::Export,
+    findings::Reporter,
+    firewall::{Exposure, Interface},
     names,
     source::{Cloud, CloudSource},
     testing::settings,
@@ -50,6 +53,7 @@ pub(crate) struct MockCloud {
     regions: Mutex<BTreeMap<&'static str, RegionResponse>>,
     listed: Mutex<BTreeMap<String, usize>>,
     pub(crate) measured: AtomicUsize,
+    pub(crate) firewall_reads: AtomicUsize,
     /// If set, metric queries fail with this error.
     pub(crate) metrics_failure: Mutex<Option<CallError>>,
     /// If set, metric queries return this error and no data points.
@@ -97,6 +101,15 @@ impl Provider for Arc<MockCloud> {
             RegionResponse::Hangs => pending().boxed(),
             RegionResponse::Panics => async { panic!("panic requested by the test") }.boxed(),
         }
+    }
+
+    fn exposures<'a>(
+        &'a self,
+        _: &'a Caller,
+        _: &'a [Interface],
+    ) -> BoxFuture<'a, Result<Vec<Exposure>, CallError>> {
+        self.firewall_reads.fetch_add(1, Relaxed);
+        ready(Err(CallError::new(ErrorClass::Denied, "denied"))).boxed()
     }
 
     fn metric_mappings(&self) -> &'static [MetricMapping] {
@@ -151,7 +164,24 @@ impl Listener for NoopListener {
     fn feed_changed(&self) {}
 }
 
+#[derive(Default)]
+pub(crate) struct MockFindings {
+    pub(crate) is_enabled: AtomicBool,
+    pub(crate) last: Mutex<Option<Assessment>>,
+}
+
+impl FindingStore for MockFindings {
+    fn is_enabled(&self) -> bool {
+        self.is_enabled.load(Relaxed)
+    }
+
+    fn report(&self, _: &ResourceId, assessment: Assessment) {
+        *self.last.lock() = Some(assessment);
+    }
+}
+
 pub(crate) struct Fixture {
+    pub(crate) findings: Arc<MockFindings>,
     pub(crate) provider: Arc<MockCloud>,
     pub(crate) source: CloudSource,
     _watching: AbortOnDropHandle<()>,
@@ -165,8 +195,15 @@ impl Fixture {
     ) -> Self {
         let provider = Arc::new(MockCloud::default());
         provider.regions.lock().extend(regions.iter().cloned());
+        let findings = Arc::new(MockFindings::default());
+        let reporter = Reporter { store: findings.clone(), source: ResourceId::of_source("prod") };
         let source = CloudSource {
-            cloud: Cloud::new(Box::new(Arc::clone(&provider)), settings(keys), Clock::default()),
+            cloud: Cloud::new(
+                Box::new(Arc::clone(&provider)),
+                settings(keys),
+                Clock::default(),
+                Some(reporter),
+            ),
             use_cloud_runtime: false,
         };
         source.inherit(left);
@@ -176,14 +213,19 @@ impl Fixture {
                 async move { cloud_source.watch(&NoopListener).await },
             ));
         sleep(Duration::from_secs(3)).await;
-        Self { provider, source, _watching: watching }
+        Self { findings, provider, source, _watching: watching }
     }
 
-    async fn of(regions: &[(&'static str, RegionResponse)]) -> Self {
+    pub(crate) async fn of(regions: &[(&'static str, RegionResponse)]) -> Self {
         Self::start(&json!({}), regions, &[]).await
     }
 
-    async fn set_response(&self, region: &'static str, response: RegionResponse, span: Duration) {
+    pub(crate) async fn set_response(
+        &self,
+        region: &'static str,
+        response: RegionResponse,
+        span: Duration,
+    ) {
         self.provider.regions.lock().insert(region, response);
         sleep(span).await;
     }
@@ -196,8 +238,10 @@ impl Fixture {
         }
     }
 
+    /// Looks up an id, or the name of an instance.
     fn look(&self, name: &str) -> ResourceLookup {
-        self.source.lookup(&Kind::Instance.id("a", name))
+        let id = name.contains(':').then(|| ResourceId::from_natural(name));
+        self.source.lookup(&id.unwrap_or_else(|| Kind::Instance.id("a", name)))
     }
 
     pub(crate) fn found(&self, name: &str) -> DiscoveredResource {
@@ -215,7 +259,7 @@ impl Fixture {
             .map(|feed| feed.state)
     }
 
-    async fn outcome(&self) -> Outcome {
+    pub(crate) async fn outcome(&self) -> Outcome {
         let ProbeResult::Concluded { outcome, .. } = self.source.run(Instant::now()).await else {
             panic!("the check has no outcome")
         };
@@ -397,6 +441,14 @@ fn targets_can_be_left_out_without_their_load_balancers() {
     let without = settings(&json!({"targets": false}));
     assert!(without.has_kind(Kind::Balancer) && !without.has_kind(Kind::Target));
     assert!(settings(&json!({})).has_kind(Kind::Target));
+}
+
+#[test]
+fn kinds_that_need_further_permissions_are_off_by_default() {
+    for kind in [Kind::Subnet, Kind::Nat, Kind::Vpn] {
+        assert!(!settings(&json!({})).has_kind(kind));
+        assert!(settings(&json!({"kinds": [kind.config_name()]})).has_kind(kind));
+    }
 }
 
 #[tokio::test(start_paused = true)]

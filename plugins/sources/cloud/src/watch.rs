@@ -9,8 +9,12 @@ use tokio_util::task::AbortOnDropHandle;
 use tracing::{debug, info, warn};
 
 use crate::{
-    CallError, ErrorClass, Listing, Scope, cost, declared::MAX_ACCOUNTS, metrics,
-    metrics::MetricTargets, source::Cloud,
+    CallError, ErrorClass, Listing, Scope, cost,
+    declared::MAX_ACCOUNTS,
+    findings::{self, Subject},
+    metrics,
+    metrics::MetricTargets,
+    source::Cloud,
 };
 
 /// Accounts, regions and empty regions rarely change, so they are polled once in this many rounds.
@@ -20,7 +24,7 @@ type Tasks<K> = BTreeMap<K, AbortOnDropHandle<()>>;
 
 /// Runs all tasks of a source until dropped.
 pub(crate) async fn run(cloud: Arc<Cloud>) {
-    tokio::join!(accounts(&cloud), metrics::run(&cloud), cost::run(&cloud));
+    tokio::join!(accounts(&cloud), metrics::run(&cloud), cost::run(&cloud), findings::run(&cloud));
 }
 
 async fn accounts(cloud: &Arc<Cloud>) {
@@ -76,7 +80,10 @@ async fn account(cloud: Arc<Cloud>, name: String) {
             if let Some(known) = inventory.accounts.as_mut().and_then(|all| all.get_mut(&name)) {
                 *known = Some(found.as_ref().map(drop).map_err(CallError::clone));
             }
-            if let Ok(found) = found {
+            if let Ok(mut found) = found {
+                found.extend(
+                    cloud.settings.services.keys().filter(|scope| scope.account == name).cloned(),
+                );
                 tasks
                     .keys()
                     .filter(|scope| !found.contains(scope))
@@ -104,22 +111,32 @@ where
 
 async fn poll_listing(cloud: Arc<Cloud>, scope: Scope) {
     let (refresh, mut failures) = (cloud.settings.refresh, 0_u32);
+    let mut assessing: Option<AbortOnDropHandle<()>> = None;
     // After a takeover, scopes known to have resources are listed first.
     if !cloud.inventory.read().is_populated(&scope) {
         sleep((refresh / 30).min(Duration::from_secs(1))).await;
     }
     loop {
         let (began, caller) = (Instant::now(), cloud.limits.caller(&scope.account, &scope.region));
-        let listed = catch_panic(cloud.provider.list(&caller, &scope)).await;
+        let listed = match cloud.settings.services.get(&scope) {
+            Some(service) => Ok(service.list(&cloud)),
+            None => catch_panic(cloud.provider.list(&caller, &scope)).await,
+        };
         let (due, dollars) =
             listed.as_ref().map_or((None, 0.0), |listing| (listing.due, listing.dollars));
         failures = log_result(&scope, listed.as_ref().err(), failures);
-        apply_listing(&cloud, &scope, listed);
+        let subjects = apply_listing(&cloud, &scope, listed);
+        if !subjects.is_empty() && assessing.as_ref().is_none_or(AbortOnDropHandle::is_finished) {
+            let task = findings::assess(Arc::clone(&cloud), scope.clone(), subjects);
+            assessing = Some(AbortOnDropHandle::new(tokio::spawn(task)));
+        }
         // Recomputed every round, since another listing may find resources in this region.
         for round in 1.. {
             let rounds = rounds(&cloud, &scope, failures);
             if let Some(listing_state) = cloud.update_inventory().listings.get_mut(&scope) {
-                listing_state.round = (caller.successful_calls(), dollars, refresh * rounds);
+                let calls =
+                    caller.successful_calls() + std::mem::take(&mut listing_state.assessment_calls);
+                listing_state.round = (calls, dollars, refresh * rounds);
             }
             let next =
                 began + refresh * (round - 1) + refresh.mul_f64(rand::random_range(0.9..1.1));
@@ -155,19 +172,32 @@ fn log_result(scope: &Scope, error: Option<&CallError>, failures: u32) -> u32 {
     error.map_or(0, |_| failures.saturating_add(1))
 }
 
-/// Applies a listing, or its error, to the inventory.
-pub(crate) fn apply_listing(cloud: &Cloud, scope: &Scope, listed: Result<Listing, CallError>) {
+/// Applies a listing, or its error, to the inventory. Returns the resources to assess, if findings are enabled.
+pub(crate) fn apply_listing(
+    cloud: &Cloud,
+    scope: &Scope,
+    listed: Result<Listing, CallError>,
+) -> Vec<Subject> {
     let place = |error: CallError| error.context(scope.location());
     let listing = match listed {
         Ok(listing) => listing,
-        Err(error) => return cloud.update_inventory().record_failure(scope, place(error)),
+        Err(error) => {
+            cloud.update_inventory().record_failure(scope, place(error));
+            return Vec::new();
+        }
     };
     let (feed, mut found, mut metric_targets) =
         (scope.to_string(), Vec::new(), MetricTargets::default());
+    metric_targets.service = cloud.settings.services.get(scope).cloned();
+    let is_assessed = cloud.reporter.as_ref().is_some_and(|reporter| reporter.store.is_enabled());
+    let mut subjects = Vec::new();
     for mut resource in listing.resources {
         let spec = resource.spec(&cloud.settings, &scope.account, &feed);
         metric_targets.add(resource.metric_target.take(), spec.as_ref().map(|spec| &spec.id));
         resource.state = resource.state.map_err(place);
+        if is_assessed && spec.is_some() {
+            subjects.push(Subject::take(&mut resource));
+        }
         found.extend(spec.map(|spec| (Arc::new(spec), resource)));
     }
     let metric_targets = Arc::new(metric_targets.with_estimates(cloud));
@@ -179,6 +209,7 @@ pub(crate) fn apply_listing(cloud: &Cloud, scope: &Scope, listed: Result<Listing
         cloud.settings.ttl,
     );
     inventory.listings.entry(scope.clone()).or_default().meters = metric_targets;
+    subjects
 }
 
 /// Catches panics: a panic while processing a response is a bug in the monitor and fails only this call.

@@ -52,7 +52,10 @@ pub(crate) async fn aggregated(
     listing: &mut Listing,
     (collection, filter): (&str, &str),
 ) -> Result<Vec<Value>, CallError> {
-    let query = [query(filter), vec![("returnPartialSuccess", "true")]].concat();
+    let mut query = [query(filter), vec![("returnPartialSuccess", "true")]].concat();
+    if collection == "subnetworks" {
+        query.push(("views", "WITH_UTILIZATION"));
+    }
     let url = COMPUTE.url(&[&caller.account, "aggregated", collection], &query);
     let take = |page: &mut Value| {
         listing.partial_error = listing.partial_error.take().or_else(|| unreachable(google, page));

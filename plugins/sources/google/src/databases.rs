@@ -3,6 +3,8 @@
 use cloud::{
     CallError, Caller, CloudResource, ErrorClass, Kind, Listing, MetricTarget, Service, State,
     Usage,
+    findings::BACKUPS,
+    firewall::{Exposure, Interface, Rule, address_range},
     json::{items, required, tags, text},
 };
 use serde_json::Value;
@@ -95,16 +97,71 @@ fn to_resource(project: &str, database: &Value) -> Result<CloudResource, CallErr
         ..MetricTarget::default()
     });
     resource.usage = if is_stopped(database) { Usage::Stopped } else { Usage::Used };
+    // A replica is restored from the backups of its primary, and an external primary is only a reference.
+    if database["masterInstanceName"].is_null()
+        && database["instanceType"] != "ON_PREMISES_INSTANCE"
+    {
+        let backups = &database["settings"]["backupConfiguration"];
+        let has_backups = backups["enabled"] == true || backups["backupTier"] == "ENHANCED";
+        resource.posture.require(
+            BACKUPS,
+            backups.is_object().then_some(has_backups),
+            "automated backups are disabled",
+        );
+    }
+    resource.posture.exposures.push(exposure(&database["settings"], &engine));
     Ok(resource)
+}
+
+fn exposure(settings: &Value, engine: &str) -> Exposure {
+    let network = &settings["ipConfiguration"];
+    if network["ipv4Enabled"] == false || settings["connectorEnforcement"] == "REQUIRED" {
+        return Ok(Vec::new());
+    }
+    // Cloud SQL always uses the engine's default port.
+    let port = match engine.split('_').next() {
+        Some("postgres") => 5432,
+        Some("sqlserver") => 1433,
+        _ => 3306,
+    };
+    let sources = items(&network["authorizedNetworks"])
+        .iter()
+        .map(|entry| address_range(text(&entry["value"])));
+    let rule = Rule::allow("an authorized network".to_owned(), sources.collect::<Result<_, _>>()?);
+    Interface { port: Some(port), ..Interface::default() }.open_ports(&[vec![rule]])
 }
 
 #[cfg(test)]
 mod tests {
-    use cloud::testing::assert_states;
+    use cloud::{
+        Scope,
+        findings::{BACKUPS, DATABASE_PORT},
+        testing::{assert_states, assert_verdicts},
+    };
     use model::HealthStatus::{Critical, Healthy, Maintenance, Unknown, Warning};
     use serde_json::json;
 
-    use crate::testing::listed;
+    use crate::testing::{MockGoogle, listed};
+
+    #[tokio::test]
+    async fn authorized_networks_and_backups_are_assessed() {
+        let rows = [
+            (true, "0.0.0.0/0", false, None),
+            (true, "203.0.113.1", true, None),
+            (false, "0.0.0.0/0", false, Some("a")),
+        ];
+        let databases = rows.map(|(is_public, range, has_backups, primary)| {
+            json!({"name": "db", "databaseVersion": "POSTGRES_17", "masterInstanceName": primary, "settings": {
+                "backupConfiguration": {"enabled": has_backups},
+                "ipConfiguration": {"ipv4Enabled": is_public, "authorizedNetworks": [{"value": range}]}}})
+        });
+        let mock =
+            MockGoogle::with(&[("/instances".to_owned(), json!({"items": databases}))]).await;
+        let scope = Scope::new("shop", "all", "databases");
+        assert_verdicts(&mock.google, &scope, DATABASE_PORT, &["on TCP 5432", "pass", "pass"])
+            .await;
+        assert_verdicts(&mock.google, &scope, BACKUPS, &["disabled", "pass", "none"]).await;
+    }
 
     #[tokio::test]
     async fn cloud_sql_states_map_to_health() {

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use cloud::{
     Credential,
     declared::{self, Common, MAX_ACCOUNTS, string_schema, url_safe_name},
+    services::declared as service,
 };
 use kit::Shared;
 use model::{
@@ -44,6 +45,17 @@ fn destinations() -> Vec<SecretDestination> {
     let urls = apis.map(|api| Url::parse(&format!("https://{api}.googleapis.com")));
     urls.iter().flatten().flat_map(|url| routing.destinations(url)).collect()
 }
+
+const SERVICE: &[Key] = &[
+    service::NAME,
+    Key::new("project", ValueType::Custom(&PROJECT), "One of the source's projects.").required(),
+    service::NAMESPACE.required(),
+    service::DIMENSIONS,
+    service::METRICS,
+    service::WINDOW,
+    service::LABELS,
+    service::OWN_THRESHOLDS,
+];
 
 impl Check for Declaration {
     const NAME: &'static str = "google";
@@ -86,6 +98,11 @@ sources:
         declared::LIMITS,
         declared::METRICS,
         Key::new(
+            "services",
+            ValueType::List(service::MAX_SERVICES, &ValueType::Object(SERVICE)),
+            service::ABOUT,
+        ),
+        Key::new(
             "cost",
             ValueType::Object(&[
                 Key::new(
@@ -108,6 +125,18 @@ sources:
 
     fn validate(document: &Map<String, Value>, found: &mut KeyProblems) {
         declared::validate(document, found);
+        service::validate_each(document, found, |entry, found| {
+            // The names are inserted into a filter.
+            for (name, _) in service::entries(&entry["dimensions"]) {
+                let is_plain = name.chars().all(|c| c.is_ascii_alphanumeric() || "._".contains(c));
+                if !is_plain || !name.contains('.') {
+                    let detail = format!(
+                        "{name:?} is not a name such as `resource.labels.topic_id` or `metric.labels.state`"
+                    );
+                    found.add("dimensions", detail);
+                }
+            }
+        });
         if document.contains_key("credentials_file") && document.contains_key("credentials_secret")
         {
             found.add("credentials_secret", "set this or `credentials_file`, not both");

@@ -2,6 +2,7 @@
 
 use cloud::{
     CallError, Caller, Kind, Listing, State, Usage,
+    findings::{ENCRYPTION, Verdict},
     json::{items, tags, text},
 };
 
@@ -20,6 +21,8 @@ pub(crate) async fn list(google: &Google, caller: &Caller) -> Result<Listing, Ca
         resource.usage =
             if status == "READY" && !is_attached { Usage::Unattached } else { Usage::Used };
         resource.tags = Some(tags(&disk["labels"]));
+        // Encryption at rest cannot be disabled.
+        resource.posture.verdicts.push((ENCRYPTION, Verdict::Pass));
         listing.resources.push(resource);
     }
     Ok(listing)

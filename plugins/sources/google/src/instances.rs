@@ -8,7 +8,7 @@ use cloud::{
 };
 use serde_json::Value;
 
-use crate::{compute, provider::Google};
+use crate::{compute, firewalls, provider::Google};
 
 /// Filter for the operations that stop an instance. The instance status does not show why it stopped.
 const STOP_OPERATIONS_FILTER: &str =
@@ -122,6 +122,8 @@ fn to_resource(
     });
     resource.usage = if runs { Usage::Used } else { Usage::Stopped };
     resource.tags = Some(tags(&instance["labels"]));
+    resource.posture.interfaces =
+        firewalls::interfaces(instance, resource.region.as_deref().unwrap_or_default());
     Ok(resource)
 }
 

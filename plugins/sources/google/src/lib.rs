@@ -7,9 +7,11 @@ mod compute;
 mod databases;
 mod declared;
 mod disks;
+mod firewalls;
 mod groups;
 mod instances;
 mod metrics;
+mod networks;
 mod provider;
 mod session;
 #[cfg(test)]
@@ -19,7 +21,7 @@ use std::sync::Arc;
 
 use kit::{CheckContext, CheckKind, Probe, Prober, Shared};
 
-use cloud::{Http, json::endpoint};
+use cloud::{Http, findings::Reporter, json::endpoint};
 
 use self::{declared::Declaration, provider::Google, session::Session};
 
@@ -52,6 +54,7 @@ impl Prober for Sources {
             zones: check.zones,
             settings: settings.clone(),
         };
-        Ok(cloud::probe(google, settings, clock))
+        let reporter = Reporter::new(&self.0, &check_context.spec.id);
+        Ok(cloud::probe(google, settings, clock, reporter))
     }
 }

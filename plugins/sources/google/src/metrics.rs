@@ -7,6 +7,7 @@ use cloud::{
     Series, Service,
     json::{items, number, text},
     names,
+    services::{ServiceSeries, Statistic},
 };
 use serde_json::Value;
 
@@ -91,6 +92,9 @@ pub(crate) async fn measure(
     caller: &Caller,
     batch: &MetricQuery,
 ) -> Result<PartialPoints, CallError> {
+    if let Some(series) = &batch.custom {
+        return measure_service(session, caller, batch, series).await;
+    }
     let indexes: HashMap<&str, usize> = batch
         .meters
         .iter()
@@ -117,17 +121,53 @@ pub(crate) async fn measure(
             let Some(meter) = indexes.get(text(&found["resource"]["labels"][label])) else {
                 continue;
             };
-            let value = |point: &Value| {
-                number(&point["value"]["doubleValue"])
-                    .or_else(|| number(&point["value"]["int64Value"]))
-            };
-            points
-                .entry((*meter, place))
-                .or_default()
-                .extend(items(&found["points"]).iter().filter_map(value));
+            points.entry((*meter, place)).or_default().extend(values(&found));
         }
     }
     Ok((points, error))
+}
+
+/// Reads a metric of a managed service. All matching time series are reduced to one, which bounds the cost.
+async fn measure_service(
+    session: &Session,
+    caller: &Caller,
+    batch: &MetricQuery,
+    series: &ServiceSeries,
+) -> Result<PartialPoints, CallError> {
+    // Strings in a filter are quoted as in JSON.
+    let metric_type = Value::from(format!("{}/{}", series.service.namespace, series.metric.name));
+    let mut filter = format!("metric.type = {metric_type}");
+    for (name, value) in &series.service.dimensions {
+        filter += &format!(" AND {name} = {}", Value::from(value.as_str()));
+    }
+    let (aligner, reducer) = match series.metric.statistic {
+        Statistic::Average => ("ALIGN_MEAN", "REDUCE_MEAN"),
+        Statistic::Minimum => ("ALIGN_MIN", "REDUCE_MIN"),
+        Statistic::Maximum => ("ALIGN_MAX", "REDUCE_MAX"),
+        Statistic::Rate => ("ALIGN_DELTA", "REDUCE_SUM"),
+        Statistic::P50 => ("ALIGN_DELTA", "REDUCE_PERCENTILE_50"),
+        Statistic::P95 => ("ALIGN_DELTA", "REDUCE_PERCENTILE_95"),
+        Statistic::P99 => ("ALIGN_DELTA", "REDUCE_PERCENTILE_99"),
+    };
+    let query = [
+        ("filter", filter.as_str()),
+        ("aggregation.perSeriesAligner", aligner),
+        ("aggregation.crossSeriesReducer", reducer),
+    ];
+    let mut error = None;
+    let listed = list_window(session, caller, batch, &query, &mut error).await?;
+    let points: Vec<f64> = listed.iter().flat_map(values).collect();
+    if points.is_empty() && listed.iter().any(|found| !items(&found["points"]).is_empty()) {
+        let text = format!("{metric_type} is not a number; use a percentile as its `statistic`");
+        return Err(CallError::new(ErrorClass::Permanent, text));
+    }
+    Ok((Points::from([((0, 0), points)]), error))
+}
+
+fn values(time_series: &Value) -> impl Iterator<Item = f64> {
+    let values = items(&time_series["points"]).iter().map(|point| &point["value"]);
+    values
+        .filter_map(|value| number(&value["doubleValue"]).or_else(|| number(&value["int64Value"])))
 }
 
 /// Returns one series per resource, summed over its disks, interfaces or databases.
@@ -140,16 +180,29 @@ async fn list_time_series(
     partial_error: &mut Option<CallError>,
 ) -> Result<Vec<Value>, CallError> {
     let used = if series.name == MEMORY { " AND metric.labels.state = \"used\"" } else { "" };
-    let query: [(&str, &str); 7] = [
+    let query: [(&str, &str); 4] = [
         ("filter", &format!("metric.type = \"{}\"{used}", series.name)),
-        ("interval.startTime", &batch.from.to_string()),
-        ("interval.endTime", &batch.to.to_string()),
-        ("aggregation.alignmentPeriod", &format!("{}s", batch.step.0 / 1_000)),
         ("aggregation.perSeriesAligner", if series.is_sum { "ALIGN_DELTA" } else { "ALIGN_MEAN" }),
         ("aggregation.crossSeriesReducer", "REDUCE_SUM"),
         ("aggregation.groupByFields", &format!("resource.labels.{label}")),
     ];
-    let url = MONITORING.url(&[&caller.account, "timeSeries"], &query);
+    list_window(session, caller, batch, &query, partial_error).await
+}
+
+/// Runs a query for the window of a batch.
+async fn list_window(
+    session: &Session,
+    caller: &Caller,
+    batch: &MetricQuery,
+    query: &[(&str, &str)],
+    partial_error: &mut Option<CallError>,
+) -> Result<Vec<Value>, CallError> {
+    let window: [(&str, &str); 3] = [
+        ("interval.startTime", &batch.from.to_string()),
+        ("interval.endTime", &batch.to.to_string()),
+        ("aggregation.alignmentPeriod", &format!("{}s", batch.step.0 / 1_000)),
+    ];
+    let url = MONITORING.url(&[&caller.account, "timeSeries"], &[query, &window[..]].concat());
     let take = |page: &mut Value| {
         *partial_error = partial_error.take().or_else(|| missing_data(page));
         take_array(page, "timeSeries")
@@ -169,11 +222,30 @@ fn missing_data(page: &Value) -> Option<CallError> {
 
 #[cfg(test)]
 mod tests {
-    use cloud::testing::{MockResponse, caller, metric_query};
+    use cloud::testing::{MockResponse, caller, metric_query, service_query};
     use serde_json::json;
 
     use super::*;
     use crate::testing::MockGoogle;
+
+    #[tokio::test]
+    async fn a_service_is_selected_by_its_quoted_dimensions() {
+        let mock = MockGoogle::start(|request| {
+            let expected = r#"metric.type = "a.com/b/c" AND resource.labels.id = "x\"y"&"#;
+            assert!(request.query.contains(expected) && request.query.contains("REDUCE_MAX"));
+            MockResponse::new(
+                200,
+                json!({"timeSeries": [{"points": [{"value": {"int64Value": "7"}}]}]}),
+            )
+        })
+        .await;
+        let batch = service_query(
+            json!({"namespace": "a.com", "dimensions": {"resource.labels.id": "x\"y"},
+            "metrics": {"m": {"name": "b/c", "statistic": "maximum"}}}),
+        );
+        let read = measure(&mock.google.session, &caller("shop", "all"), &batch).await;
+        assert_eq!(read, Ok((Points::from([((0, 0), vec![7.0])]), None)));
+    }
 
     #[tokio::test]
     async fn points_are_assigned_to_their_instance() {

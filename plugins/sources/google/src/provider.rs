@@ -2,14 +2,29 @@
 
 use cloud::{
     CallError, Caller, CostEstimate, Kind, Listing, MetricMapping, MetricQuery, PartialPoints,
-    Provider, Scope, cost::Export, declared::Settings, json::last_segment,
+    Provider, Scope,
+    cost::Export,
+    declared::Settings,
+    firewall::{Exposure, Interface},
+    json::last_segment,
 };
 use futures_util::future::{BoxFuture, FutureExt, ready};
 
-use crate::{balancers, bill, databases, disks, groups, instances, metrics, session::Session};
+use crate::{
+    balancers, bill, databases, disks, firewalls, groups, instances, metrics, networks,
+    session::Session,
+};
 
-const PARTS: [Kind; 5] =
-    [Kind::Instance, Kind::Volume, Kind::Balancer, Kind::Database, Kind::Group];
+const PARTS: [Kind; 8] = [
+    Kind::Instance,
+    Kind::Volume,
+    Kind::Balancer,
+    Kind::Database,
+    Kind::Group,
+    Kind::Subnet,
+    Kind::Nat,
+    Kind::Vpn,
+];
 
 /// The Google Cloud provider.
 pub(crate) struct Google {
@@ -50,8 +65,19 @@ impl Provider for Google {
             Some(Kind::Balancer) => balancers::list(self, caller).boxed(),
             Some(Kind::Database) => databases::list(self, caller).boxed(),
             Some(Kind::Group) => groups::list(self, caller).boxed(),
+            Some(Kind::Subnet) => networks::subnets(self, caller).boxed(),
+            Some(Kind::Nat) => networks::nats(self, caller).boxed(),
+            Some(Kind::Vpn) => networks::vpns(self, caller).boxed(),
             _ => instances::list(self, caller).boxed(),
         }
+    }
+
+    fn exposures<'a>(
+        &'a self,
+        caller: &'a Caller,
+        interfaces: &'a [Interface],
+    ) -> BoxFuture<'a, Result<Vec<Exposure>, CallError>> {
+        firewalls::exposures(&self.session, caller, interfaces).map(Ok).boxed()
     }
 
     fn metric_mappings(&self) -> &'static [MetricMapping] {

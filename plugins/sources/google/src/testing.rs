@@ -48,6 +48,16 @@ impl MockGoogle {
         Self { google, _kept: (server, file) }
     }
 
+    /// Serves these responses, which are matched by path suffix.
+    pub(crate) async fn with(responses: &[(String, Value)]) -> Self {
+        let responses = responses.to_vec();
+        Self::start(move |request| {
+            let found = responses.iter().find(|(path, _)| request.path.ends_with(path));
+            found.map_or_else(|| error(404, "notFound"), |(_, body)| MockResponse::new(200, body))
+        })
+        .await
+    }
+
     pub(crate) async fn list(&self, part: &str) -> Result<Listing, CallError> {
         self.google.list(&caller("shop", "all"), &Scope::new("shop", "all", part)).await
     }
@@ -69,10 +79,5 @@ pub(crate) fn aggregated(collection: &str, items: &[Value]) -> (String, Value) {
 
 /// Runs a listing against these responses, which are matched by path suffix.
 pub(crate) async fn listed(part: &str, responses: &[(String, Value)]) -> Listing {
-    let responses = responses.to_vec();
-    let mock_google = MockGoogle::start(move |request| {
-        let found = responses.iter().find(|(path, _)| request.path.ends_with(path));
-        found.map_or_else(|| error(404, "notFound"), |(_, body)| MockResponse::new(200, body))
-    });
-    mock_google.await.list(part).await.unwrap()
+    MockGoogle::with(responses).await.list(part).await.unwrap()
 }

@@ -10,6 +10,7 @@ use std::collections::HashMap;
 use aws_sdk_ec2::{Client, types::SpotInstanceRequest};
 use cloud::{
     CallError, Caller, CloudResource, ErrorClass, Kind, Listing, MetricTarget, State, Usage,
+    findings::IMDS,
 };
 use model::{HealthStatus, WallTime};
 
@@ -126,6 +127,14 @@ fn to_resource(
         ..MetricTarget::default()
     });
     resource.usage = if runs { Usage::Used } else { Usage::Stopped };
+    let rejects_imdsv1 = match instance.metadata_tokens.as_str() {
+        _ if instance.is_metadata_disabled => Some(true),
+        "required" => Some(true),
+        "optional" => Some(false),
+        _ => None,
+    };
+    resource.posture.require(IMDS, rejects_imdsv1, "the metadata option HttpTokens is optional");
+    resource.posture.interfaces = instance.public_interfaces;
     resource.tags = Some(tags);
     resource.billed_as = Some(id);
     resource

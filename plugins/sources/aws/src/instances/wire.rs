@@ -4,6 +4,7 @@ use std::mem::take;
 
 use cloud::{
     CallError,
+    firewall::{Family, Interface},
     xml::{Content, Item},
 };
 use model::WallTime;
@@ -22,9 +23,33 @@ pub(super) struct Instance {
     pub(super) spot_request: Option<String>,
     pub(super) volumes: Vec<String>,
     pub(super) tags: Vec<(String, String)>,
+    /// `required` if the metadata service accepts only IMDSv2.
+    pub(super) metadata_tokens: String,
+    pub(super) is_metadata_disabled: bool,
+    pub(super) public_interfaces: Vec<Interface>,
+    /// The network interface that is being read.
+    interface: NetworkInterface,
     /// The tag that is being read.
     tag_key: String,
     tag_value: String,
+}
+
+#[derive(Default)]
+struct NetworkInterface {
+    groups: Vec<String>,
+    has_public_ipv4: bool,
+    has_public_ipv6: bool,
+}
+
+impl NetworkInterface {
+    fn into_public(self) -> impl Iterator<Item = Interface> {
+        let families = [
+            self.has_public_ipv4.then_some(Family::V4),
+            self.has_public_ipv6.then_some(Family::V6),
+        ];
+        let interface = Interface { groups: self.groups, ..Interface::default() };
+        families.into_iter().flatten().map(move |family| Interface { family, ..interface.clone() })
+    }
 }
 
 /// The results of the status checks, such as `ok`, and the scheduled events.
@@ -67,6 +92,25 @@ impl Item for Instance {
             b"/platform" => self.is_windows = true,
             b"/spotInstanceRequestId" => self.spot_request = Some(content.text()?),
             b"/blockDeviceMapping/item/ebs/volumeId" => self.volumes.push(content.text()?),
+            b"/metadataOptions/httpTokens" => self.metadata_tokens = content.text()?,
+            b"/metadataOptions/httpEndpoint" => {
+                self.is_metadata_disabled = content.text()? == "disabled";
+            }
+            b"/networkInterfaceSet/item/groupSet/item/groupId" => {
+                self.interface.groups.push(content.text()?);
+            }
+            b"/networkInterfaceSet/item/association/publicIp"
+            | b"/networkInterfaceSet/item/privateIpAddressesSet/item/association/publicIp" => {
+                self.interface.has_public_ipv4 |= !content.text()?.is_empty();
+            }
+            // Unique local addresses (fd00::/8) are private.
+            b"/networkInterfaceSet/item/ipv6AddressesSet/item/ipv6Address"
+            | b"/networkInterfaceSet/item/ipv6PrefixSet/item/ipv6Prefix" => {
+                self.interface.has_public_ipv6 |= !content.text()?.starts_with("fd");
+            }
+            b"/networkInterfaceSet/item" => {
+                self.public_interfaces.extend(take(&mut self.interface).into_public());
+            }
             b"/tagSet/item/key" => self.tag_key = content.text()?,
             b"/tagSet/item/value" => self.tag_value = content.text()?,
             b"/tagSet/item" => self.tags.push((take(&mut self.tag_key), take(&mut self.tag_value))),

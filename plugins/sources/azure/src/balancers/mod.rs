@@ -23,7 +23,7 @@ use crate::{
 const BALANCER: &str = "microsoft.network/loadbalancers";
 const GATEWAY: &str = "microsoft.network/applicationgateways";
 /// Maximum concurrent calls; each load balancer or gateway needs its own.
-const MAX_CONCURRENT_CALLS: usize = 8;
+pub(crate) const MAX_CONCURRENT_CALLS: usize = 8;
 /// Query window. The metric has one data point per minute and arrives late.
 const METRIC_WINDOW: Millis = Millis::from_secs(600);
 

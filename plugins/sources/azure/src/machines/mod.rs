@@ -8,6 +8,7 @@ use std::collections::HashMap;
 
 use cloud::{
     CallError, Caller, CloudResource, ErrorClass, Kind, Listing, SharedCost, State, Usage,
+    firewall::Interface,
     json::{items, text, time},
 };
 use model::HealthStatus;
@@ -202,5 +203,19 @@ fn to_resource(
         has_peak: true,
         ..metric_target(class, machine, &resource)
     });
+    let interface = |id: &str| Interface { handle: id.to_owned(), ..Interface::default() };
+    match items(&properties["networkProfile"]["networkInterfaces"]) {
+        _ if class == MEMBER => resource.posture.interfaces.push(interface(&own)),
+        [] => {
+            let error = CallError::invalid_response("the VM has no network interface");
+            resource.posture.exposures.push(Err(error));
+        }
+        listed => {
+            resource
+                .posture
+                .interfaces
+                .extend(listed.iter().map(|one| interface(text(&one["id"]))));
+        }
+    }
     Ok(resource)
 }

@@ -172,7 +172,7 @@ async fn evaluate_budgets(cloud: &Arc<Cloud>, cost: &Cost) {
                 apply_listing(cloud, &scope, Ok(Listing::of(resources.clone())));
                 evaluated = Some(((read, today), resources));
             }
-            (None, Some(error)) => apply_listing(cloud, &scope, Err(error)),
+            (None, Some(error)) => drop(apply_listing(cloud, &scope, Err(error))),
             (None, None) => {
                 apply_listing(
                     cloud,

@@ -1,13 +1,14 @@
 //! Cached state of one resource.
 
-use std::{sync::Arc, time::Duration};
+use std::{borrow::Cow, sync::Arc, time::Duration};
 
 use kit::source::{DiscoveredResource, ResourceLookup};
 use model::{HealthStatus, Metrics, Resource, ResourceSpec};
 use tokio::time::Instant;
 
 use crate::{
-    CallError, CloudResource, SharedCost, State, Usage, cost::PER_DAY, metrics::Round, names,
+    CallError, CloudResource, SharedCost, State, Usage, cost::PER_DAY, findings::Assessed,
+    metrics::Round, names,
 };
 
 /// A resource and its last known state.
@@ -27,12 +28,13 @@ pub(crate) struct TrackedResource {
     /// Metrics that came with the listing.
     listing_metrics: Metrics,
     /// Billable metrics, each with its expiry time.
-    readings: Vec<(&'static str, f64, Instant)>,
+    readings: Vec<(Cow<'static, str>, f64, Instant)>,
     /// Daily cost inherited from a previous run, until this run has read the bill.
     inherited_cost: Vec<(String, f64)>,
     pub(crate) billed_as: Option<String>,
     pub(crate) billed_with: Option<SharedCost>,
     pub(crate) usage: Usage,
+    pub(crate) assessed: Option<Assessed>,
 }
 
 impl TrackedResource {
@@ -50,17 +52,29 @@ impl TrackedResource {
             billed_as: None,
             billed_with: None,
             usage: Usage::Used,
+            assessed: None,
         }
     }
 
     /// Inherits the state of a previous run, so that its metrics are not paid for again. Returns their rounds.
-    pub(super) fn inherit(&mut self, row: &Resource, until: Instant) -> Vec<Round> {
+    pub(super) fn inherit(
+        &mut self,
+        row: &Resource,
+        is_service: bool,
+        until: Instant,
+    ) -> Vec<Round> {
         if self.known.is_none() {
             self.inherited = Some((row.status(), row.state.health.reason()));
         }
         let metrics = &row.state.metrics;
-        if self.readings.is_empty() {
-            let reading = |name: &'static str| Some((name, metrics.get(name)?, until));
+        if self.readings.is_empty() && is_service {
+            self.readings = metrics
+                .iter()
+                .map(|(name, value)| (Cow::Owned(name.to_owned()), value, until))
+                .collect();
+        } else if self.readings.is_empty() {
+            let reading =
+                |name: &'static str| Some((Cow::Borrowed(name), metrics.get(name)?, until));
             self.readings = names::ALL.into_iter().filter_map(reading).collect();
         }
         let cost = metrics
@@ -127,7 +141,12 @@ impl TrackedResource {
     }
 
     /// Stores a queried metric; `None` removes it.
-    pub(super) fn set_reading(&mut self, name: &'static str, value: Option<f64>, until: Instant) {
+    pub(super) fn set_reading(
+        &mut self,
+        name: Cow<'static, str>,
+        value: Option<f64>,
+        until: Instant,
+    ) {
         self.readings.retain(|(known, ..)| *known != name);
         self.readings.reserve_exact(usize::from(value.is_some()));
         self.readings.extend(value.map(|value| (name, value, until)));

@@ -33,6 +33,10 @@ pub(crate) struct ListingState {
     pub(crate) status: FeedState,
     /// Calls and US dollars per round, and the time until the next round.
     pub(crate) round: (u64, f64, Duration),
+    /// Calls that the last assessment made, until the next round counts them.
+    pub(crate) assessment_calls: u64,
+    /// True if the last round listed all resources, even if it had an error.
+    pub(super) has_all: bool,
     pub(crate) meters: Arc<MetricTargets>,
     /// The kinds of metrics that a previous run has already paid for.
     pub(crate) inherited_rounds: BTreeSet<Round>,
@@ -52,6 +56,8 @@ impl Default for ListingState {
             error: None,
             status: FeedState::Syncing,
             round: (0, 0.0, Duration::MAX),
+            assessment_calls: 0,
+            has_all: false,
             meters: Arc::default(),
             inherited_rounds: BTreeSet::new(),
             metrics_error: None,
@@ -60,7 +66,8 @@ impl Default for ListingState {
 }
 
 impl ListingState {
-    pub(super) fn record_result(&mut self, error: Option<CallError>) {
+    pub(super) fn record_result(&mut self, error: Option<CallError>, has_all: bool) {
+        self.has_all = has_all;
         let rounds = self.error.as_ref().map_or(0, |(_, rounds)| *rounds);
         self.has_succeeded |= error.is_none();
         self.error = error.map(|error| (error, rounds.saturating_add(1)));
@@ -85,6 +92,11 @@ impl ListingState {
             }
             _ => None,
         }
+    }
+
+    /// Returns the problem if it may hide resources.
+    pub(crate) fn gap(&self) -> Option<String> {
+        self.problem().filter(|_| !self.has_all || !self.is_available())
     }
 
     /// Returns the start and the length of the time within which the listing must respond.

@@ -8,6 +8,7 @@ mod item;
 mod listing_state;
 
 use std::{
+    borrow::Cow,
     collections::{BTreeMap, BTreeSet, HashMap},
     sync::Arc,
     time::Duration,
@@ -93,25 +94,26 @@ impl Inventory {
             }
         }
         listing_state.responded_at = Some(Instant::now());
-        listing_state.record_result(error);
+        listing_state.record_result(error, has_all);
         self.feeds_changed |= !listing_state.is_feed && !listing_state.members.is_empty();
         listing_state.is_feed |= !listing_state.members.is_empty();
     }
 
     /// Records a failed listing.
     pub(crate) fn record_failure(&mut self, scope: &Scope, error: CallError) {
-        self.listings.entry(scope.clone()).or_default().record_result(Some(error));
+        self.listings.entry(scope.clone()).or_default().record_result(Some(error), false);
     }
 
     /// Inherits a resource from a previous run.
     pub(crate) fn inherit(&mut self, row: &Resource, scope: Scope, until: Instant) {
+        let is_service = scope.is_service();
         let listing_state = self.listings.entry(scope).or_default();
         (listing_state.is_feed, self.feeds_changed) = (true, true);
         let tracked_resource = self
             .items
             .entry(row.id().clone())
             .or_insert_with(|| Box::new(TrackedResource::new(Arc::clone(&row.spec))));
-        listing_state.inherited_rounds.extend(tracked_resource.inherit(row, until));
+        listing_state.inherited_rounds.extend(tracked_resource.inherit(row, is_service, until));
         listing_state.members.insert(row.id().clone());
     }
 
@@ -134,7 +136,7 @@ impl Inventory {
     pub(crate) fn set_reading(
         &mut self,
         id: &ResourceId,
-        name: &'static str,
+        name: Cow<'static, str>,
         value: Option<f64>,
         until: Instant,
     ) {

@@ -1,11 +1,19 @@
 //! Batches metric queries and converts their results.
 
-use std::collections::{BTreeMap, HashMap};
+use std::{
+    borrow::Cow,
+    collections::{BTreeMap, HashMap},
+    sync::Arc,
+};
 
 use model::{Millis, ResourceId, WallTime, cost::rounded};
 
 use super::{CostEstimate, names};
-use crate::{CallError, source::Cloud};
+use crate::{
+    CallError, Kind,
+    services::{ManagedService, ServiceSeries},
+    source::Cloud,
+};
 
 const MINUTES_5: Millis = Millis::from_secs(300);
 const HOUR: Millis = Millis::from_secs(3_600);
@@ -60,6 +68,8 @@ pub struct MetricQuery {
     pub unwatched: usize,
     /// The series.
     pub series: Vec<Series>,
+    /// If set, this is read in place of the one series of the one resource, which only determine the cost.
+    pub custom: Option<ServiceSeries>,
     /// Start of the first data point.
     pub from: WallTime,
     /// End of the last data point.
@@ -95,6 +105,7 @@ impl Round {
 pub(crate) struct MetricTargets {
     watched: BTreeMap<(&'static str, String), Vec<(ResourceId, MetricTarget)>>,
     unwatched: BTreeMap<&'static str, usize>,
+    pub(crate) service: Option<Arc<ManagedService>>,
     /// Estimated cost of one round of each kind.
     pub(crate) means: CostEstimate,
     pub(crate) peaks: CostEstimate,
@@ -169,6 +180,12 @@ impl MetricTargets {
 
     /// Returns the batches for a round that runs once per `period`.
     pub(super) fn batches(&self, cloud: &Cloud, round: Round, period: Millis) -> Vec<Batch> {
+        if let Some(service) = self.service.as_ref().filter(|_| round == Round::Means) {
+            return service
+                .series()
+                .map(|series| Batch::of_service(cloud, series, period))
+                .collect();
+        }
         let (from, to, step) = window(cloud.clock.now(), round, period);
         let mut batches = Vec::new();
         for ((class, _), all) in &self.watched {
@@ -189,6 +206,7 @@ impl MetricTargets {
                     meters: metric_targets,
                     unwatched,
                     series: series.clone(),
+                    custom: None,
                     from,
                     to,
                     step,
@@ -234,11 +252,34 @@ fn window(now: WallTime, round: Round, period: Millis) -> (WallTime, WallTime, M
 }
 
 impl Batch {
+    /// Creates a batch for one metric, so that a misspelt one does not fail the others.
+    fn of_service(cloud: &Cloud, series: ServiceSeries, period: Millis) -> Self {
+        let span = series.service.window.map_or(period, |window| window.max(period));
+        let (from, to, step) = window(cloud.clock.now(), Round::Means, span);
+        let id = Kind::Service.id(&cloud.settings.source, &series.service.name);
+        let query = MetricQuery {
+            meters: vec![MetricTarget::default()],
+            unwatched: 0,
+            series: vec![Series::mean("")],
+            custom: Some(series),
+            from,
+            to,
+            step,
+        };
+        Self { query, ids: vec![id], gauges: Vec::new(), round: Round::Means }
+    }
+
     /// Returns each metric of each resource; `None` if one of its series has no data points.
     pub(super) fn readings(
         &self,
         points: &Points,
-    ) -> Vec<(&ResourceId, &'static str, Option<f64>)> {
+    ) -> Vec<(&ResourceId, Cow<'static, str>, Option<f64>)> {
+        if let Some(series) = &self.query.custom {
+            let points = points.get(&(0, 0)).map_or(&[][..], Vec::as_slice);
+            let value = series.metric.reduce(points, self.query.to.since(self.query.from));
+            let name = Cow::Owned(series.reported_as.clone());
+            return vec![(&self.ids[0], name, value.filter(|value| value.is_finite()))];
+        }
         let mut readings = Vec::new();
         for (index, (id, metric_target)) in self.ids.iter().zip(&self.query.meters).enumerate() {
             let mut first = 0;
@@ -253,7 +294,11 @@ impl Batch {
                 } else {
                     metric_mapping.metric
                 };
-                readings.push((id, name, value.map(rounded).filter(|value| value.is_finite())));
+                readings.push((
+                    id,
+                    Cow::Borrowed(name),
+                    value.map(rounded).filter(|value| value.is_finite()),
+                ));
                 first += metric_mapping.series.len();
             }
         }

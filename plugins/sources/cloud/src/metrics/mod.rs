@@ -32,7 +32,7 @@ use crate::{
     CallError, Caller, ErrorClass, Scope,
     inventory::{Inventory, ListingState},
     source::Cloud,
-    watch::catch_panic,
+    watch::{apply_listing, catch_panic},
 };
 
 /// A value stays valid for this many periods.
@@ -133,7 +133,7 @@ pub(crate) async fn run(cloud: &Arc<Cloud>) {
                 } else {
                     listing_state.meters.peaks
                 };
-                if cost_estimate.calls == 0.0 {
+                if cost_estimate.calls == 0.0 || !listing_state.is_polled {
                     continue;
                 }
                 let first =
@@ -197,6 +197,9 @@ async fn read(
         {
             listing_state.metrics_error = error.or_else(|| final_error.clone());
         }
+        if let Some(service) = &metric_targets.service {
+            apply_listing(&cloud, &scope, Ok(service.list(&cloud)));
+        }
         if pending.is_empty() {
             return;
         }
@@ -226,8 +229,9 @@ async fn read_batch(
     let (until, mut inventory) =
         (Instant::now() + period * VALID_PERIODS, cloud.update_inventory());
     for (id, name, value) in batch.readings(&points) {
-        // A value that an incomplete response omits stays until it expires.
-        if value.is_some() || partial_error.is_none() {
+        // A value that an incomplete response omits stays until it expires. A service's value may be its default, or
+        // combine only some of its series.
+        if partial_error.is_none() || value.is_some() && batch.query.custom.is_none() {
             inventory.set_reading(id, name, value, until);
         }
     }
@@ -242,5 +246,7 @@ fn is_free(error_class: ErrorClass) -> bool {
 /// Lifetime of a value inherited from a previous run, once the plan is known.
 fn inherited_lifetime(cloud: &Cloud, plan: &Plan, name: &str) -> Duration {
     let period = if name == names::CPU_PEAK { plan.has_peaks.then_some(DAY) } else { plan.period };
-    period.filter(|_| cloud.settings.metrics.wants(name)).unwrap_or_default() * VALID_PERIODS
+    let is_wanted = cloud.settings.metrics.wants(name)
+        || cloud.settings.services.values().any(|service| service.metrics.contains_key(name));
+    period.filter(|_| is_wanted).unwrap_or_default() * VALID_PERIODS
 }

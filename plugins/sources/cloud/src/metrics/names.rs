@@ -18,8 +18,13 @@ pub const DISK: &str = "disk_usage_percent";
 pub const CONNECTIONS: &str = "connections";
 /// Replication lag in seconds.
 pub const LAG: &str = "replica_lag_seconds";
+/// Packets that a NAT gateway drops per second.
+pub const DROPS: &str = "dropped_packets_per_sec";
+/// Connections per second for which a NAT gateway has no source port.
+pub const PORT_ERRORS: &str = "port_allocation_errors_per_sec";
 
-pub(crate) const ALL: [&str; 8] = [CPU, CPU_PEAK, MEMORY, NETWORK, DISK_IO, DISK, CONNECTIONS, LAG];
+pub(crate) const ALL: [&str; 10] =
+    [CPU, CPU_PEAK, MEMORY, NETWORK, DISK_IO, DISK, CONNECTIONS, LAG, DROPS, PORT_ERRORS];
 
 pub(crate) fn set(metrics: &mut Metrics, name: &str, value: f64) {
     match name {
