@@ -1,7 +1,7 @@
 //! Predicts when a disk or another resource is full.
 //!
 //! The forecast follows daily peaks, because a line through all samples mistakes a sawtooth for growth. A separate
-//! rule on hourly peaks detects runaway writers.
+//! rule on hourly peaks detects runaway writers, and a third model finds slow growth in up to three years.
 //!
 //! Invariant: results and scores depend only on the samples observed so far, so replaying them gives the same results.
 
@@ -17,12 +17,14 @@ mod score;
 mod simulation;
 #[cfg(test)]
 mod tests;
+mod weekly;
 mod window;
 
-use self::daily::{MIN_DAYS, Model};
+use self::daily::MIN_DAYS;
 use self::history::History;
 pub use self::outlook::{Exhaustion, Outlook};
 use self::score::Score;
+pub use self::weekly::{MAX_AGE, WEEK};
 use crate::forecast::Accuracy;
 use crate::forecast::trend::Trend;
 use crate::{DAY, HOUR, NotEnoughData};
@@ -32,7 +34,7 @@ const MAX_VALUE: f64 = 1e30;
 /// Times from the year 10000 on are ignored.
 const MAX_TIME: i64 = 2_932_897 * DAY;
 
-/// Follows the usage of one resource in constant memory, and scores its own forecasts.
+/// Follows the usage of one resource in bounded memory, and scores its own forecasts.
 #[derive(Debug, Clone, Default)]
 pub struct Tracker {
     history: History,
@@ -40,7 +42,7 @@ pub struct Tracker {
 }
 
 // The node has a tracker for each of up to 100,000 series.
-const _: () = assert!(size_of::<Tracker>() <= 520);
+const _: () = assert!(size_of::<Tracker>() <= 552);
 
 impl Tracker {
     /// Adds a sample. It is ignored if it is older than the last one, before 1970, or not finite.
@@ -54,6 +56,13 @@ impl Tracker {
             self.start_hour(time);
         }
         self.history.add(time, value);
+    }
+
+    /// Adds a peak from before the last sample, in any order. Only the long-term trend uses it.
+    pub fn observe_earlier(&mut self, time: i64, peak: f64) {
+        if (0..self.history.last.0).contains(&time) && (-MAX_VALUE..MAX_VALUE).contains(&peak) {
+            self.history.weeks.add(time, peak);
+        }
     }
 
     /// Returns the trend as of the last sample, and the time at which usage reaches `limit`.
@@ -70,11 +79,30 @@ impl Tracker {
             None if full => ("naive", Trend::default()),
             None => return Err(NotEnoughData { found: days, needed: MIN_DAYS, unit: "days" }),
         };
-        let now =
-            full.then_some(Exhaustion { reaches_at: time, earliest: time, latest: Some(time) });
+        let now = full.then_some(Exhaustion::at(time));
         let exhaustion = now.or_else(|| Exhaustion::of(&trend, limit?, time));
         let growth_per_day = Some(trend.slope).filter(|slope| *slope != 0.0);
-        Ok(Outlook { time, has_limit: limit.is_some(), growth_per_day, exhaustion, method, days })
+        Ok(Outlook {
+            time,
+            has_limit: limit.is_some(),
+            growth_per_day,
+            exhaustion,
+            method,
+            days: self.history.weeks.days().unwrap_or(days),
+            above_current: Trend { level: trend.level - current, ..trend },
+        })
+    }
+
+    /// Returns true if the last four weeks suffice for a forecast.
+    #[must_use]
+    pub fn has_enough_data(&self) -> bool {
+        self.history.days() >= MIN_DAYS
+    }
+
+    /// Returns the bytes that it has allocated.
+    #[must_use]
+    pub fn heap_bytes(&self) -> usize {
+        self.history.weeks.peaks.capacity() * size_of::<f32>()
     }
 
     /// Returns the scores of the daily forecasts of the peak three days later.
@@ -98,17 +126,18 @@ impl Tracker {
         self.history.advance(time);
     }
 
-    /// Selects a runaway writer's trend if there is one, and otherwise the daily model.
+    /// Selects a runaway writer's trend if there is one, then the long-term one, and otherwise the daily model.
     fn trend(&self, limit: Option<f64>) -> Option<(&'static str, Trend)> {
-        let runaway = limit.and_then(|limit| runaway::fit(&self.history, limit));
+        if let Some(trend) = limit.and_then(|limit| runaway::fit(&self.history, limit)) {
+            return Some(("hourly peaks", trend));
+        }
+        let fitted = daily::fit(&self.history)?;
+        let model = if self.is_naive() { fitted.naive(self.history.recent_peak()) } else { fitted };
         let method = if self.is_naive() { "naive" } else { "daily peaks" };
-        runaway
-            .map(|trend| ("hourly peaks", trend))
-            .or_else(|| Some((method, self.model()?.first_passage())))
-    }
-
-    fn model(&self) -> Option<Model> {
-        let model = daily::fit(&self.history)?;
-        Some(if self.is_naive() { model.naive(self.history.recent_peak()) } else { model })
+        let recent = model.first_passage();
+        // The naive model's error includes the slope that it has rejected, which must not return as a long-term one.
+        let measured = Trend { slope_error: fitted.trend.slope_error, ..recent };
+        let long_term = self.history.weeks.extend(&measured);
+        Some(long_term.map_or((method, recent), |trend| ("long-term peaks", trend)))
     }
 }

@@ -3,12 +3,14 @@
 //! Invariants: a request is never above its limit, and memory is never lowered after an OOM kill.
 
 mod patch;
+mod size;
 #[cfg(test)]
 mod tests;
 mod usage;
 
 pub use self::{
     patch::{Workload, quote},
+    size::Size,
     usage::Usage,
 };
 
@@ -64,6 +66,12 @@ pub enum Field {
     MemoryRequest,
     /// `limits.memory`.
     MemoryLimit,
+    /// `limits.cpu`.
+    CpuLimit,
+    /// `size.cpu`, the CPUs of a host.
+    HostCpu,
+    /// `size.memory`, the memory of a host.
+    HostMemory,
 }
 
 /// A recommended value, in cores or bytes.

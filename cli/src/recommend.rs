@@ -1,4 +1,4 @@
-//! `bellwether report recommend`: lists signs of coming failure, better requests for workloads, and waste.
+//! `bellwether report recommend`: lists signs of coming failure, better requests and sizes, and waste.
 
 use std::collections::BTreeSet;
 
@@ -28,7 +28,7 @@ pub struct RecommendArgs {
     /// Only this resource
     id: Option<ResourceId>,
     /// Only these kinds, separated by commas
-    #[arg(long, value_delimiter = ',', value_parser = ["failure", "requests", "waste"])]
+    #[arg(long, value_delimiter = ',', value_parser = ["failure", "requests", "size", "waste"])]
     kind: Vec<String>,
     /// Only this Kubernetes cluster
     #[arg(long, value_name = "NAME")]
@@ -104,9 +104,11 @@ fn render(all: &[RecommendationView], is_detailed: bool, output: &Output) -> Str
         all.iter().partition(|one| one.finding == "not_enough_data" && !is_detailed);
     let mut blocks: Vec<_> = listed.into_iter().map(|one| render_one(one, output)).collect();
     if let Some(first) = waiting.first() {
-        let (count, example) = (counted(waiting.len(), "workload"), printable(&first.subject));
+        let has_size = waiting.iter().any(|one| one.kind == "size");
+        let count = counted(waiting.len(), if has_size { "resource" } else { "workload" });
+        let example = printable(&first.subject);
         blocks.push(format!(
-            "Not enough data for {count}, such as {example}: requests need 24 hours of usage.\n"
+            "Not enough data for {count}, such as {example}: advice needs 24 hours of usage.\n"
         ));
     }
     blocks.join("\n")

@@ -196,3 +196,27 @@ pub fn same(ours: &Value, theirs: &Value, tolerance: f64) -> Result<()> {
         },
     }
 }
+
+/// Writes an hourly series for some days until now, with a sample every 5 minutes in the last two.
+/// `selector` is a list such as `name,a=b`, and `value` gets a sample's age in days.
+///
+/// # Errors
+///
+/// Fails if the node rejects the samples.
+pub async fn write_past(
+    node: &crate::Node,
+    selector: &str,
+    days: i64,
+    value: impl Fn(f64) -> f64,
+) -> Result<()> {
+    let pairs =
+        selector.split(',').map(|pair| pair.split_once('=').unwrap_or((series::NAME, pair)));
+    let labels = series::Labels::of(pairs);
+    let end = now();
+    let mut message = wire::remote_write::Message::default();
+    for step in (0..=days * 288).rev().filter(|step| step % 12 == 0 || *step < 2 * 288) {
+        let datum = series::Datum::Float(value(step as f64 / 288.0));
+        message.push(labels.view(), end - step * 300_000, &datum);
+    }
+    Api::at(&node.address()).write(&message.body()).await
+}

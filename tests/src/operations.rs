@@ -1,9 +1,11 @@
 //! Helpers for tests of what an action does to its target, rather than of its limits.
 
+use std::time::Duration;
+
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
 
-use crate::{Client, actions};
+use crate::{Client, actions, eventually};
 
 /// Returns an automatic action without limits, for the resources with `team=shop`. `keys` are added to `common`.
 #[must_use]
@@ -38,11 +40,32 @@ pub async fn expect(
 
 /// Approves a run, which must then fail with this text.
 pub async fn expect_failure_after_approval(client: &Client, run: &Value, text: &str) -> Result<()> {
+    expect_after_approval(client, run, "failed", text).await
+}
+
+/// Approves a run, which must then reach the state and contain the text.
+pub async fn expect_after_approval(
+    client: &Client,
+    run: &Value,
+    state: &str,
+    text: &str,
+) -> Result<()> {
     let id = run["id"].as_u64().unwrap_or_default();
     actions::post(client, &format!("action-runs/{id}/approve"), &json!({"by": "bob"}))
         .await?
         .success()?;
-    check(actions::settled(client, id).await?, "failed", text).map(drop)
+    check(actions::settled(client, id).await?, state, text).map(drop)
+}
+
+/// Waits for a resource's recommendation to have this many changes.
+pub async fn until_recommended(client: &Client, id: &str, changes: usize) -> Result<()> {
+    let path = format!("/api/v1/analysis/recommendations?kind=requests,size&resource_id={id}");
+    eventually("a recommendation", Duration::from_secs(120), async || {
+        let body = client.get(&path).await?.success()?.json();
+        ensure!(body["recommendations"][0]["changes"][changes - 1].is_object(), "{body}");
+        Ok(())
+    })
+    .await
 }
 
 /// Returns the first word of a run's plan or output that has this prefix.

@@ -57,6 +57,8 @@ test("history becomes forecasts, recommendations, bands, anomalies and suspects"
     await expectAccessible(page);
     await page.getByLabel("Kind of capacity").selectOption("disk");
     await expect(rows.nth(1)).toContainText("n1");
+    await page.getByLabel("Growth scenario").selectOption("30%");
+    await expect(rows.filter({ hasText: /^n1.*_var/ })).toContainText("full now");
   });
 
   await test.step("a chart has its anomaly and its usual range, which is loaded once", async () => {

@@ -2,6 +2,7 @@
 //!
 //! Invariant: samples are added in order of time, and all are finite.
 
+use super::weekly::Weeks;
 use super::window::Window;
 use crate::forecast::trend::Sample;
 use crate::{DAY, HOUR, Point};
@@ -11,12 +12,13 @@ pub(super) const DAYS: usize = 29;
 /// The hours that are stored: a day and the current hour.
 pub(super) const HOURS: usize = 25;
 
-/// A summary of the last four weeks.
+/// A summary of the last four weeks, and the peaks of earlier ones.
 #[derive(Debug, Clone, Default)]
 pub(super) struct History {
     pub peaks: Window<DAYS>,
     pub troughs: Window<DAYS>,
     pub hourly_peaks: Window<HOURS>,
+    pub weeks: Weeks,
     /// The last sample; meaningless while the history is empty.
     pub last: Point,
     /// The time of day of the previous day's last sample, from 0 to 1. Daily samples may be taken at any hour.
@@ -45,12 +47,18 @@ impl History {
         self.hourly_peaks.update(value as f32, f32::max);
         self.peaks.update(value as f32, f32::max);
         self.troughs.update(value as f32, f32::min);
+        self.weeks.add(time, value);
         self.last = (time, value);
     }
 
     /// Multiplies all values by a positive factor.
     pub(super) fn scale(&mut self, factor: f64) {
-        let windows = [&mut self.peaks.0[..], &mut self.troughs.0, &mut self.hourly_peaks.0];
+        let windows = [
+            &mut self.peaks.0[..],
+            &mut self.troughs.0,
+            &mut self.hourly_peaks.0,
+            &mut self.weeks.peaks[..],
+        ];
         windows.into_iter().flatten().for_each(|value| *value *= factor as f32);
         self.last.1 *= factor;
     }

@@ -19,10 +19,12 @@ pub struct Outlook {
     pub growth_per_day: Option<f64>,
     /// The time at which the limit is reached; `None` without a limit or growth, or if it is more than a year away.
     pub exhaustion: Option<Exhaustion>,
-    /// The name of the model: `daily peaks`, `hourly peaks` or `naive`.
+    /// The name of the model: `daily peaks`, `long-term peaks`, `hourly peaks` or `naive`.
     pub method: &'static str,
     /// The days of history that were used.
     pub days: usize,
+    /// The trend, with its level relative to the last sample.
+    pub(super) above_current: Trend,
 }
 
 /// The time at which usage reaches its limit, with an 80 % interval.
@@ -37,6 +39,21 @@ pub struct Exhaustion {
 }
 
 impl Outlook {
+    /// Returns the outlook if the usage, now `used`, and its growth were `factor` times as high.
+    #[must_use]
+    pub fn scaled(&self, factor: f64, used: f64, limit: Option<f64>) -> Self {
+        let exhaustion = limit.and_then(|limit| {
+            let free = limit / factor - used;
+            // The usual peak may not fit although the present usage does.
+            if free <= self.above_current.level.max(0.0) {
+                return Some(Exhaustion::at(self.time));
+            }
+            Exhaustion::of(&self.above_current, free, self.time)
+        });
+        let growth_per_day = self.growth_per_day.map(|growth| growth * factor);
+        Self { growth_per_day, exhaustion, ..*self }
+    }
+
     /// Returns a short text, such as `full in 9 days (80 %: 6 to 17)` or `no trend`.
     #[must_use]
     pub fn summary(&self) -> String {
@@ -51,6 +68,10 @@ impl Outlook {
 }
 
 impl Exhaustion {
+    pub(super) fn at(time: i64) -> Self {
+        Self { reaches_at: time, earliest: time, latest: Some(time) }
+    }
+
     /// Returns the times at which the trend and the edges of its interval reach `limit`, which is not yet reached.
     pub(super) fn of(trend: &Trend, limit: f64, now: i64) -> Option<Self> {
         let expected = Some((limit - trend.level) / trend.slope)

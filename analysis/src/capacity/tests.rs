@@ -168,3 +168,51 @@ fn a_trend_that_does_worse_than_naive_is_replaced_until_it_does_better() {
     );
     assert_eq!(track(32.0, HOUR, usage).outlook(Some(100.0)).unwrap().method, "daily peaks");
 }
+
+/// Returns repeatable noise from -1 to 1 that changes daily.
+fn daily_noise(day: f64) -> f64 {
+    ((day.floor() * 12_345.678).sin() * 43_758.5).fract()
+}
+
+fn outlook(days: f64, value: impl Fn(f64) -> f64) -> Outlook {
+    track(days, 6 * HOUR, value).outlook(Some(100.0)).unwrap()
+}
+
+#[test]
+fn a_year_shows_growth_that_is_hidden_by_noise_or_comes_in_monthly_steps() {
+    let noisy: fn(f64) -> f64 = |day| 40.0 + day / 10.0 + 8.0 * daily_noise(day);
+    for usage in [noisy, |day| 40.0 + 3.0 * (day / 30.0).floor()] {
+        let mut tracker =
+            track(350.0, 6 * HOUR, |day| if day < 322.0 { f64::NAN } else { usage(day) });
+        assert_eq!(tracker.outlook(Some(100.0)).unwrap().summary(), "no trend");
+        for day in (0..322).rev() {
+            tracker.observe_earlier(START + day * DAY, usage(day as f64));
+        }
+        let found = tracker.outlook(Some(100.0)).unwrap();
+        assert!((found.growth_per_day.unwrap() - 0.1).abs() < 0.01, "{found:?}");
+        assert!(found.days == 350 && found.exhaustion.is_some(), "{found:?}");
+    }
+}
+
+#[test]
+fn a_long_history_neither_hides_faster_growth_nor_revives_growth_that_has_stopped() {
+    let faster = outlook(300.0, |day| 20.0 + day / 10.0 + 1.9 * (day - 285.0).max(0.0));
+    assert!(faster.summary().starts_with("full in 11 days"), "{faster:?}");
+    for days in [215.0, 230.0, 260.0, 400.0] {
+        assert_eq!(
+            outlook(days, |day| 50.0 + day.min(200.0) / 5.0).summary(),
+            "no trend",
+            "{days}"
+        );
+    }
+    assert_eq!(outlook(400.0, |day| 80.0 + 8.0 * daily_noise(day)).summary(), "no trend");
+}
+
+#[test]
+fn a_growth_scenario_scales_the_peaks_and_their_trend() {
+    let growing = outlook(20.0, |day| 40.0 + day).scaled(1.25, 60.0, Some(100.0));
+    assert!(growing.summary().starts_with("full in 20 days"), "{growing:?}");
+    let at_night = outlook(20.0, |day| if day.fract() == 0.5 { 80.0 } else { 20.0 });
+    assert_eq!(at_night.scaled(1.2, 20.0, Some(100.0)).summary(), "no trend");
+    assert_eq!(at_night.scaled(1.3, 20.0, Some(100.0)).summary(), "full now");
+}

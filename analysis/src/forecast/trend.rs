@@ -19,7 +19,7 @@ const SMOOTHING: [f64; 4] = [1.0, 0.75, 0.5, 0.25];
 pub(crate) const MAX_CYCLE_DAYS: f64 = 21.0;
 
 /// A line with its uncertainty.
-#[derive(Debug, Clone, Copy, Default)]
+#[derive(Debug, Clone, Copy, Default, PartialEq)]
 pub(crate) struct Trend {
     /// The value at day 0.
     pub level: f64,

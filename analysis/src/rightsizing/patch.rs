@@ -53,14 +53,20 @@ impl Field {
             Self::CpuRequest => ["requests", "cpu"],
             Self::MemoryRequest => ["requests", "memory"],
             Self::MemoryLimit => ["limits", "memory"],
+            Self::CpuLimit => ["limits", "cpu"],
+            Self::HostCpu => ["size", "cpu"],
+            Self::HostMemory => ["size", "memory"],
         }
     }
 
     /// Formats cores or bytes as a quantity. Memory is exact, because a rounded request could exceed its limit.
     #[must_use]
     pub fn quantity(self, value: f64) -> String {
-        if self == Self::CpuRequest {
-            return format!("{:.0}m", value * 1_000.0);
+        match self {
+            Self::CpuRequest | Self::CpuLimit => return format!("{:.0}m", value * 1_000.0),
+            Self::HostCpu => return format!("{value:.0}"),
+            Self::HostMemory => return format!("{}Gi", (value / MIB / 102.4).round() / 10.0),
+            Self::MemoryRequest | Self::MemoryLimit => {}
         }
         let units = [(1_024.0 * MIB, "Gi"), (MIB, "Mi"), (1e9, "G"), (1e6, "M")];
         let (size, unit) =

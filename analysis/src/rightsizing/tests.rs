@@ -115,6 +115,7 @@ fn advice_respects_limits_and_kills_and_is_final() {
                 Field::CpuRequest => &mut one.cpu.request,
                 Field::MemoryRequest => &mut one.memory.request,
                 Field::MemoryLimit => &mut one.memory.limit,
+                other => panic!("{other:?} is not a setting of a workload"),
             } = Some(change.recommended);
         }
         assert!(one.cpu.request <= one.cpu.limit && one.memory.request <= one.memory.limit);

@@ -56,12 +56,17 @@ impl Usage {
                 continue;
             }
             let cores = (seconds - start.1) * 1_000.0 / interval as f64;
-            if (1..=MAX_RATE_INTERVAL).contains(&interval) && (0.0..=MAX_CORES).contains(&cores) {
-                let bucket = (cores / FIRST_BUCKET).log(BUCKET_RATIO).ceil() as u16;
-                *self.cpu.entry(bucket).or_default() += interval;
-                self.cpu_coverage.add(time);
-            }
+            self.add_cores(time, interval, cores);
             start = (time, seconds);
+        }
+    }
+
+    /// Adds the mean number of busy cores in the `interval` milliseconds before `time`.
+    pub fn add_cores(&mut self, time: i64, interval: i64, cores: f64) {
+        if (1..=MAX_RATE_INTERVAL).contains(&interval) && (0.0..=MAX_CORES).contains(&cores) {
+            let bucket = (cores / FIRST_BUCKET).log(BUCKET_RATIO).ceil() as u16;
+            *self.cpu.entry(bucket).or_default() += interval;
+            self.cpu_coverage.add(time);
         }
     }
 

@@ -20,6 +20,7 @@ pub(super) fn action_view(action: &Action, targets: usize) -> ActionView {
         mode: action.mode.as_str().to_owned(),
         trigger: action.trigger.to_string(),
         needs_target: action.needs_target(),
+        applies_recommendation: action.applies_recommendation(),
         targets,
         cooldown: action.cooldown.to_string(),
         max_per_hour: action.max_per_hour,

@@ -19,16 +19,16 @@ use crate::{
 };
 use view::recommendation_view;
 
-const KINDS: [&str; 3] = ["failure", "requests", "waste"];
+const KINDS: [&str; 4] = ["failure", "requests", "size", "waste"];
 const DEFAULT_LIMIT: u64 = 100;
 const MAX_LIMIT: u64 = 5_000;
 const MAX_NAME_BYTES: usize = 256;
 
-/// Lists signs of coming failure, better requests for Kubernetes workloads, and idle or oversized cloud resources.
+/// Lists signs of coming failure, better sizes for workloads, hosts and containers, and idle or oversized cloud resources.
 #[utoipa::path(
     get, path = "/api/v1/analysis/recommendations", tag = "analysis", operation_id = "listRecommendations",
     params(
-        ("kind" = Option<String>, Query, description = "Only these kinds, separated by commas", pattern = "^(failure|requests|waste)(,(failure|requests|waste))*$"),
+        ("kind" = Option<String>, Query, description = "Only these kinds, separated by commas", pattern = "^(failure|requests|size|waste)(,(failure|requests|size|waste))*$"),
         ("cluster" = Option<String>, Query, description = "Only this Kubernetes cluster", pattern = "^[!-~]{1,256}$"),
         ("namespace" = Option<String>, Query, description = "Only this namespace", pattern = "^[!-~]{1,256}$"),
         ("resource_id" = Option<String>, Query, description = "Only this resource", max_length = 200, pattern = "^[A-Za-z0-9._:@-]{1,200}$"),
@@ -73,7 +73,7 @@ impl Filter {
         let kind = |text: &str| KINDS.into_iter().find(|kind| *kind == text);
         let kinds = |list: &str| {
             let all: Option<BTreeSet<_>> = list.split(',').map(kind).collect();
-            all.ok_or("expected failure, requests or waste, separated by commas")
+            all.ok_or("expected failure, requests, size or waste, separated by commas")
         };
         let name = |name: &str| match name.bytes().all(|byte| byte.is_ascii_graphic()) {
             true => text(MAX_NAME_BYTES)(name),

@@ -47,6 +47,7 @@ const CAPACITY_KINDS: [&str; 10] = [
         ("labels" = Option<String>, Query, description = "Only resources that match this label selector", format = "label-selector", max_length = 8192),
         ("kind" = Option<String>, Query, description = "Only this kind of capacity", pattern = "^(disk|volume|inodes|memory|connections|size|ports|quota|requests|other)$"),
         ("within" = Option<String>, Query, description = "Only what is exhausted within this time, such as `30d`", pattern = "^([0-9]{1,4}[ywdhms])+$"),
+        ("growth" = Option<String>, Query, description = "Assume a load that is higher by this percentage, such as `30`", pattern = "^[0-9]{1,3}%?$"),
         ("limit" = Option<u64>, Query, description = "Maximum number of forecasts. Default: 100", minimum = 1, maximum = 5_000),
     ),
     responses(
@@ -63,7 +64,8 @@ pub(crate) async fn list_forecasts(
         false => Err(format!("expected one of {}", CAPACITY_KINDS.join(", "))),
     });
     let to = query.take("within", str::parse::<Millis>).map(|time| api.shards().now().plus(time));
-    let filter = Filter { kind, to, ..filter(&api, query).await? };
+    let growth_percent = query.take("growth", analyzer::parse_growth).unwrap_or(0);
+    let filter = Filter { kind, to, growth_percent, ..filter(&api, query).await? };
     Ok(Json(analyzer(&api)?.forecasts(filter).await?).into_response())
 }
 

@@ -44,6 +44,10 @@ pub struct ActionView {
     pub trigger: String,
     /// False if it runs without a resource, for example to create one.
     pub needs_target: bool,
+    /// True if it applies the recommended CPU and memory of its target.
+    #[serde(default)]
+    #[schema(required)]
+    pub applies_recommendation: bool,
     /// Number of resources that it selects, among those that the caller can see.
     pub targets: usize,
     /// Minimum time between two calls on one target, such as `30m`.

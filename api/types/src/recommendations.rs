@@ -24,10 +24,12 @@ pub struct RecommendationListView {
 #[derive(Default, Serialize, Deserialize, ToSchema)]
 #[schema(as = Recommendation)]
 pub struct RecommendationView {
-    /// `failure` (a sign of coming failure), `requests` (of a Kubernetes workload) or `waste` (a cloud resource).
+    /// `failure` (a sign of coming failure), `requests` (of a Kubernetes workload), `size` (of a host or container) or
+    /// `waste` (a cloud resource).
     pub kind: String,
     /// For `failure`: `memory_growth`, `restarts` or `smart`. For `requests`: `oom_killed`, `too_low`, `too_high` or
-    /// `not_enough_data`. For `waste`: `unattached`, `idle` or `oversized`.
+    /// `not_enough_data`. For `size`: `too_low`, `too_high`, `no_limit` or `not_enough_data`.
+    /// For `waste`: `unattached`, `idle` or `oversized`.
     pub finding: String,
     /// `warning` if something may fail, otherwise `info`.
     pub severity: String,
@@ -48,7 +50,7 @@ pub struct RecommendationView {
     pub evidence: Vec<String>,
     /// The action to take.
     pub action: String,
-    /// For `requests`: the values to change.
+    /// For `requests` and `size`: the values to change.
     pub changes: Vec<RequestChangeView>,
     /// A strategic merge patch that makes the changes, as JSON text.
     #[schema(required)]
@@ -64,9 +66,9 @@ pub struct RecommendationView {
 #[derive(Serialize, Deserialize, ToSchema)]
 #[schema(as = RequestChange)]
 pub struct RequestChangeView {
-    /// The container's name.
+    /// The container's name in a Kubernetes workload; otherwise empty.
     pub container: String,
-    /// `requests.cpu`, `requests.memory` or `limits.memory`.
+    /// `requests.cpu`, `requests.memory`, `limits.cpu`, `limits.memory`, or a host's `size.cpu` or `size.memory`.
     pub field: String,
     /// The current quantity, such as `500m` or `256Mi`. Null if none is set.
     #[schema(required)]

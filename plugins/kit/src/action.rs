@@ -5,12 +5,14 @@
 mod kind;
 pub mod lifecycle;
 pub mod ownership;
+mod resize;
 
 use std::{collections::BTreeMap, time::Duration};
 
 use futures_util::future::BoxFuture;
 pub use kind::{ActionContext, ActionKind, DeclaredAction, Operation};
 use model::{Resource, ResourceId, ResourceType};
+pub use resize::Resize;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -71,6 +73,9 @@ pub struct Call {
     pub alert: BTreeMap<String, String>,
     /// The time after which the caller gives up. An executor can stop just before, to return partial output.
     pub timeout: Option<model::Millis>,
+    /// The recommended values, if the action applies any. They are fixed when the run is requested.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub changes: Vec<Resize>,
 }
 
 /// A monitored resource, as it was when the run was requested.
@@ -193,7 +198,9 @@ impl Step {
         let work = async {
             match self {
                 Self::Prepare => {
-                    executor.prepare(call).await.map(StepOutput::Plan).map_err(ActionError::Failed)
+                    let mut plan = executor.prepare(call).await.map_err(ActionError::Failed)?;
+                    plan.summary.push_str(&call.summary_of_changes());
+                    Ok(StepOutput::Plan(plan))
                 }
                 Self::Execute(plan) => executor.execute(call, plan).await.map(StepOutput::Text),
                 Self::Inspect(plan) => {

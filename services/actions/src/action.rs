@@ -10,6 +10,8 @@ use model::{
 };
 use serde::Deserialize;
 
+use crate::recommendation::Bounds;
+
 /// An entry of `actions:`. [`crate::keys`] describes the fields.
 #[derive(Debug, Clone)]
 pub struct Action {
@@ -35,6 +37,8 @@ pub struct Action {
     pub(crate) verify: Millis,
     pub(crate) approval_timeout: Millis,
     pub(crate) runner: Runner,
+    /// `None` unless it applies a recommendation.
+    pub(crate) bounds: Option<Bounds>,
     /// Identifies the definition, so that a run never performs another one than was requested or approved.
     pub(crate) digest: String,
 }
@@ -123,6 +127,12 @@ impl Action {
     #[must_use]
     pub fn needs_target(&self) -> bool {
         self.selection.is_some()
+    }
+
+    /// Returns true if it applies the recommendation for its target.
+    #[must_use]
+    pub fn applies_recommendation(&self) -> bool {
+        self.bounds.is_some()
     }
 
     /// Returns the key of the operation, such as `webhook`.

@@ -150,6 +150,7 @@ impl<'a> Leader<'a> {
                 cluster: service.shards.cluster(),
                 actions: &service.configured(),
                 alerts: &snapshot::firing(&dispatcher, &settings, &self.stale_rules, now.wall),
+                recommendations: &service.analyzer.local_recommendations(),
                 inventory: &LocalInventory::new(&service.shards),
             };
             completed.into_iter().for_each(|(id, task)| self.complete(id, task, &inputs));

@@ -156,6 +156,11 @@ fn draft(
         Runner::Node { name, .. } => name.clone().or_else(|| target?.node.clone()),
         Runner::Agent { name, .. } => name.clone().or_else(|| target?.agent.clone()),
     };
+    // The guards reject a run that needs changes and has none.
+    let changes = action.bounds.as_ref().and_then(|bounds| {
+        let id = target.map(|target| &target.spec.id);
+        bounds.changes(id, inputs.recommendations, inputs.now.wall).ok()
+    });
     Run {
         call: Call {
             cluster: inputs.cluster.id.to_string(),
@@ -163,6 +168,7 @@ fn draft(
             requested_by: by.to_owned(),
             target: target.map(|resource| resource.target.clone()),
             timeout: Some(action.timeout),
+            changes: changes.unwrap_or_default(),
             ..Call::default()
         },
         cause,

@@ -10,6 +10,7 @@ mod ledger;
 mod notify;
 mod perform;
 mod publish;
+mod recommendation;
 mod request;
 mod run;
 mod service;

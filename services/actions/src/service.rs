@@ -2,6 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use analyzer::Analyzer;
 use hub::Hub;
 use kit::action::ActionContext;
 use model::event::ACTION_RULES;
@@ -32,6 +33,7 @@ pub struct Actions {
     pub(crate) shards: Shards,
     pub(crate) pager: Pager,
     pub(crate) hub: Hub,
+    pub(crate) analyzer: Analyzer,
     pub(crate) context: ActionContext,
     pub(crate) configured: watch::Receiver<Arc<[Action]>>,
     /// Calls outlive the leadership that started them. Once this is closed, no new one starts.
@@ -50,6 +52,7 @@ impl Actions {
         shards: &Shards,
         pager: &Pager,
         hub: &Hub,
+        analyzer: &Analyzer,
         context: ActionContext,
         configured: watch::Receiver<Arc<[Action]>>,
     ) -> Self {
@@ -58,6 +61,7 @@ impl Actions {
             shards: shards.clone(),
             pager: pager.clone(),
             hub: hub.clone(),
+            analyzer: analyzer.clone(),
             context,
             configured,
             calls: TaskTracker::new(),

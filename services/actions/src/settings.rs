@@ -17,6 +17,7 @@ use sha2::{Digest, Sha256};
 use crate::{
     Action, MAX_TARGETS, Mode, Trigger,
     action::{Runner, Selection},
+    recommendation::{self, Bounds},
 };
 
 const MAX_ACTIONS: usize = 100;
@@ -54,6 +55,7 @@ const KEYS: &[Key] = &[
     Key::new("timeout", ValueType::Duration(SECOND, SECOND.times(600)), "Timeout of the call.").defaults_to("30s"),
     Key::new("verify", ValueType::Duration(Millis(0), DAY), "Time in which the target must recover; `0s` skips this. Default: `5m` for webhooks and for operations that repair, such as a restart."),
     Key::new("approval_timeout", ValueType::Duration(SECOND, DAY), "Time within which a run must be approved and started.").defaults_to("15m"),
+    recommendation::KEY,
     Key::new("node", NAME, "The node that makes the call. Default: the one to which the target's check or source is pinned, or else the leader."),
     Key::new("agent", ValueType::Object(AGENT_KEYS), "Runs an action that an agent lists."),
 ];
@@ -102,6 +104,7 @@ pub fn decode(root: &Table<'_>, context: &Context<'_>, kinds: &[ActionKind]) -> 
             timeout: table.value("timeout"),
             verify: table.get("verify").unwrap_or(if repairs { DEFAULT_VERIFY } else { Millis(0) }),
             approval_timeout: table.value("approval_timeout"),
+            bounds: Bounds::decode(table, &runner),
             runner,
             digest: hexadecimal(&Sha256::digest(json!(written).to_string())),
         })
@@ -128,7 +131,9 @@ fn selection(table: &Table<'_>, runner: &Runner) -> Option<Selection> {
         Runner::Agent { name, .. } => has_selection || name.is_none(),
     };
     if !needs_target {
-        for key in ["selector", "resources", "type", "when"].into_iter().filter(is_set) {
+        for key in
+            ["selector", "resources", "type", "when", "recommendation"].into_iter().filter(is_set)
+        {
             table.problem(key, "does not apply, because this action has no target");
         }
         return None;

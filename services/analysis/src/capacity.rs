@@ -1,11 +1,15 @@
 //! The series whose capacity is forecast without any configuration.
 
+pub(crate) mod backfill;
 mod exported;
 pub(crate) mod sizes;
 
 use std::{collections::BTreeSet, ops::RangeInclusive};
 
-use analysis::{NotEnoughData, capacity::Outlook};
+use analysis::{
+    NotEnoughData,
+    capacity::{Outlook, Tracker},
+};
 use series::{Labels, Matcher, NAME, Operator, Store};
 
 pub(crate) use self::exported::{EXPORTED, Exported, REQUESTS};
@@ -33,6 +37,7 @@ pub(crate) fn caches(store: &Store, active: &RangeInclusive<i64>) -> BTreeSet<St
 }
 
 /// The state of one capacity at the end of a run.
+#[derive(Clone)]
 pub(crate) struct Forecast {
     pub(crate) labels: Labels,
     pub(crate) kind: &'static str,
@@ -42,6 +47,19 @@ pub(crate) struct Forecast {
 }
 
 impl Forecast {
+    /// Returns the forecast for a load that is `factor` times as high.
+    pub(crate) fn scaled(&self, factor: f64, now: i64) -> Self {
+        let Some(used) = self.current else { return self.clone() };
+        let outlook = self.outlook.map(|outlook| outlook.scaled(factor, used, self.limit));
+        let outlook = outlook.or_else(|missing| {
+            // A load that exceeds the limit at once needs no history.
+            let mut tracker = Tracker::default();
+            tracker.observe(now, used * factor);
+            tracker.outlook(self.limit).map_err(|_| missing)
+        });
+        Self { current: Some(used * factor), outlook, ..self.clone() }
+    }
+
     pub(crate) fn reaches_at(&self) -> Option<i64> {
         Some(self.outlook.as_ref().ok()?.exhaustion?.reaches_at)
     }

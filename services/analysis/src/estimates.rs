@@ -131,6 +131,7 @@ fn exhaustion(
     };
     for part in with_items(resource, metric).filter(is_included) {
         let model = models.get_mut(&metric_key(resource, part)).filter(|one| one.is_current(now));
+        is_complete &= !model.as_ref().is_some_and(|model| model.is_backfilling());
         let Some(capacity) = model.and_then(|model| model.capacity.as_mut()) else {
             is_complete = false;
             continue;

@@ -37,7 +37,7 @@ use raft::Shards;
 use serde::{Deserialize, Serialize};
 use tokio::{runtime::Handle, sync::Semaphore};
 
-pub use requests::{Filter, IncidentStart};
+pub use requests::{Filter, IncidentStart, parse_growth};
 pub use settings::{KEY, Settings};
 
 /// The analysis has no result at the moment.
@@ -109,6 +109,12 @@ impl Analyzer {
     #[must_use]
     pub fn settings(&self) -> Arc<Settings> {
         self.0.settings()
+    }
+
+    /// Returns this node's latest scan for recommendations. Only the leader of `meta` keeps it current.
+    #[must_use]
+    pub fn local_recommendations(&self) -> Arc<Recommendations> {
+        Arc::clone(&self.0.recommendations.lock())
     }
 
     /// Stops the service. Call it before the history stops.

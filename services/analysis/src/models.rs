@@ -12,10 +12,10 @@ use analysis::{
 };
 use history::{ITEM, PREFIX};
 use jiff::tz::TimeZone;
-use series::Labels;
+use series::{Labels, Samples};
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::anomalies::Anomaly;
+use crate::{anomalies::Anomaly, capacity::backfill::Backfill};
 
 /// The resolution of the models.
 pub(crate) const STEP: i64 = 5 * MINUTE;
@@ -78,6 +78,8 @@ pub(crate) struct Model {
 #[derive(Default)]
 pub(crate) struct Capacity {
     pub(crate) tracker: Tracker,
+    /// Only for a resource. The models of a query share one.
+    pub(crate) backfill: Backfill,
     /// True if the samples are the free amount, negated, which is exhausted at 0.
     pub(crate) is_negated_free: bool,
     current: Option<f64>,
@@ -86,6 +88,11 @@ pub(crate) struct Capacity {
 }
 
 impl Capacity {
+    pub(crate) fn observe_earlier(&mut self, samples: &Samples) {
+        samples.floats().for_each(|(time, value)| self.tracker.observe_earlier(time, value));
+        self.cached = None;
+    }
+
     pub(crate) fn used(&self) -> Option<f64> {
         Some(self.current? + if self.is_negated_free { self.limit? } else { 0.0 })
     }
@@ -142,12 +149,19 @@ impl Model {
     }
 
     fn bytes(&self) -> usize {
-        self.needs().bytes() + usize::from(self.baseline.is_some()) * BASELINE_BYTES
+        let weeks = self.capacity.as_ref().map_or(0, |capacity| capacity.tracker.heap_bytes());
+        self.needs().bytes() + weeks + usize::from(self.baseline.is_some()) * BASELINE_BYTES
     }
 
     /// True if the model is recent enough for its results to describe the present.
     pub(crate) fn is_current(&self, now: i64) -> bool {
         now - self.next < INACTIVE_AFTER
+    }
+
+    /// True if earlier peaks are still to be read. Short-lived series, which get no forecast, need none.
+    pub(crate) fn is_backfilling(&self) -> bool {
+        let capacity = self.capacity.as_ref();
+        capacity.is_some_and(|one| !one.backfill.is_done() && one.tracker.has_enough_data())
     }
 
     /// Applies samples, which must be sorted and cover complete steps. Adds the alarms to `found`.

@@ -10,7 +10,7 @@ use promql::{Error, Series, Steps};
 use series::{Labels, NAME};
 
 use crate::{
-    capacity::Exported,
+    capacity::{Exported, backfill::Backfill},
     models::{INACTIVE_AFTER, Key, Model, Models, Needs, STEP, WINDOW, key_of},
     reader::{Interrupted, cpu_time},
     settings::ChosenSeries,
@@ -40,6 +40,9 @@ pub(crate) struct Query {
     is_cheap: bool,
     /// The further mount points of a device, such as bind mounts.
     duplicates: HashSet<Key>,
+    backfill: Backfill,
+    /// The time of the earliest result. An earlier one means that history was imported.
+    first: i64,
 }
 
 enum Failure {
@@ -117,6 +120,8 @@ impl Query {
             next: None,
             is_cheap: true,
             duplicates: HashSet::new(),
+            backfill: Backfill::default(),
+            first: i64::MAX,
         }
     }
 
@@ -141,8 +146,7 @@ impl Query {
             self.is_cheap = self.next.is_none() || cpu_time().saturating_sub(before) < CHEAP;
             let is_ahead = self.next.is_some_and(|next| next > run.complete_until);
             if self.checked(is_imported)? == Some(true) || is_ahead {
-                self.models.clear();
-                self.next = Some(run.complete_until - WINDOW);
+                self.restart(run);
             }
         }
         while let Some(start) = self.next.filter(|next| *next < run.complete_until) {
@@ -163,6 +167,60 @@ impl Query {
         }
         let result = self.fit(run);
         self.checked(result).map(drop)
+    }
+
+    fn restart(&mut self, run: &Run<'_>) {
+        self.models.clear();
+        self.next = Some(run.complete_until - WINDOW);
+        self.backfill = Backfill::new(run.now);
+        self.first = i64::MAX;
+    }
+
+    /// True if it has forecasts whose earlier peaks are still to be read.
+    pub(crate) fn is_backfilling(&self) -> bool {
+        let mut all = self.models.values().filter_map(|model| model.capacity.as_ref());
+        !self.backfill.is_done() && all.any(|capacity| capacity.tracker.has_enough_data())
+    }
+
+    /// Evaluates the days before the last four weeks until the run is over.
+    pub(crate) fn backfill(&mut self, run: &mut Run<'_>) -> Result<(), Interrupted> {
+        if self.is_warming_up(run.now) || !self.is_backfilling() {
+            return Ok(());
+        }
+        while let Some(day) = self.backfill.next(DAY) {
+            let mut start = day.start;
+            while start < day.end {
+                let result = self.definition.evaluate_from(run, start);
+                let Some((all, end)) = self.checked(result)? else { return Ok(()) };
+                self.note_first(&all);
+                for Series { labels, samples } in all {
+                    let model = self.models.get_mut(&key_of(&labels));
+                    if let Some(capacity) = model.and_then(|model| model.capacity.as_mut()) {
+                        capacity.observe_earlier(&samples);
+                    }
+                }
+                start = end;
+            }
+            self.backfill.complete(&day, self.first < day.end);
+            if run.is_over() {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    fn note_first(&mut self, all: &[Series]) {
+        let times = all.iter().filter_map(|series| series.samples.times.first().copied());
+        self.first = times.fold(self.first, i64::min);
+    }
+
+    /// True if a day that had no result when it was evaluated now has one.
+    fn has_imported_days(&self, run: &Run<'_>) -> Result<bool, Failure> {
+        let before = self.first - DAY;
+        if self.models.is_empty() || !self.backfill.has_read(before) {
+            return Ok(false);
+        }
+        Ok(!self.definition.evaluate(run, self.definition.expr(), Steps::at(before))?.is_empty())
     }
 
     /// Records a failure of the query.
@@ -189,12 +247,13 @@ impl Query {
         };
         match self.next {
             None => Ok(has_unknown(run.now)? || has_unknown(run.complete_until - 1)?),
-            Some(next) => has_unknown(next - 1),
+            Some(next) => Ok(has_unknown(next - 1)? || self.has_imported_days(run)?),
         }
     }
 
     fn observe(&mut self, run: &mut Run<'_>, all: Vec<Series>, end: i64) {
         let needs = self.definition.needs();
+        self.note_first(&all);
         for Series { labels, samples } in all {
             let points: Vec<Point> = samples.floats().filter(|point| point.1.is_finite()).collect();
             let (key, Some((last, _))) = (key_of(&labels), points.last()) else { continue };

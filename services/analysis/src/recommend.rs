@@ -1,9 +1,10 @@
-//! Reads the history for recommendations: requests of Kubernetes workloads, and signs of coming failure.
+//! Reads the history for recommendations: requests of Kubernetes workloads, sizes, and signs of coming failure.
 //!
-//! Invariant: one series is in memory at a time; everything else is a summary of bounded size.
+//! Invariant: the series of one resource are in memory at a time; everything else is a summary of bounded size.
 
 mod failures;
 mod requests;
+mod sizes;
 mod smart;
 mod workloads;
 
@@ -26,7 +27,7 @@ const MAX_SILENCE: i64 = 15 * MINUTE;
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Recommendation {
-    /// `failure` or `requests`.
+    /// `failure`, `requests` or `size`.
     pub kind: String,
     /// The name of the finding, such as `memory_growth`.
     pub finding: String,
@@ -57,7 +58,7 @@ pub struct Recommendation {
 /// A change to a request or limit, in Kubernetes' notation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct QuantityChange {
-    /// The container's name.
+    /// The container's name in a Kubernetes workload; otherwise empty.
     pub container: String,
     /// The setting, such as `requests.cpu`.
     pub field: String,
@@ -65,6 +66,12 @@ pub struct QuantityChange {
     pub current: Option<String>,
     /// The new quantity.
     pub recommended: String,
+    /// `current` in millicores or bytes, for actions on the same node.
+    #[serde(skip)]
+    pub from: Option<u64>,
+    /// `recommended` in the same unit.
+    #[serde(skip)]
+    pub to: u64,
 }
 
 /// The inputs of one pass.
@@ -87,6 +94,7 @@ pub(crate) fn scan(
     all.extend(smart::drives(&scan)?);
     let workloads = workloads::read(&scan)?.into_iter();
     all.extend(workloads.filter_map(|one| requests::recommend(&scan, &one)));
+    all.extend(sizes::recommend(&scan)?);
     all.sort_by_key(|one| (!one.is_warning, one.finding == requests::NOT_ENOUGH_DATA));
     all.truncate(MAX_RECOMMENDATIONS);
     Ok(all)
@@ -122,11 +130,15 @@ impl Scan<'_> {
 
 impl QuantityChange {
     fn of(container: &str, change: &Change) -> Self {
+        let factor = if change.field.path().contains(&"cpu") { 1_000.0 } else { 1.0 };
+        let amount = |value: f64| (value * factor).round() as u64;
         Self {
             container: container.to_owned(),
             field: change.field.path().join("."),
             current: change.current.map(|value| change.field.quantity(value)),
             recommended: change.field.quantity(change.recommended),
+            from: change.current.map(amount),
+            to: amount(change.recommended),
         }
     }
 }

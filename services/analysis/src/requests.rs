@@ -1,6 +1,6 @@
 //! Serves requests for results. Only the leader of `meta` has them, so the other nodes forward requests to it.
 
-use std::{sync::Arc, time::Duration};
+use std::{borrow::Cow, sync::Arc, time::Duration};
 
 use analysis::{DAY, scorecard};
 use history::was_selected;
@@ -42,6 +42,21 @@ pub struct Filter {
     pub to: Option<WallTime>,
     /// The maximum number of results.
     pub limit: usize,
+    /// The increase of the load that forecasts assume.
+    #[serde(default)]
+    pub growth_percent: u16,
+}
+
+/// Parses [`Filter::growth_percent`].
+///
+/// # Errors
+///
+/// Fails for a fraction too, because `0.3` and `1.3` may both be meant as 30 %.
+pub fn parse_growth(text: &str) -> Result<u16, &'static str> {
+    let percent = text.strip_suffix('%').unwrap_or(text).parse().ok();
+    percent
+        .filter(|percent| *percent < 1_000)
+        .ok_or("expected a whole percentage from 0% to 999%, such as 30%")
 }
 
 /// The resource of an incident, and its start.
@@ -62,7 +77,15 @@ impl Analyzer {
     ///
     /// Like the other requests, fails if the leader is unreachable or the analysis is disabled.
     pub async fn forecasts(&self, filter: Filter) -> Result<ForecastsView, Unavailable> {
-        self.request(Request::Forecasts(filter)).await
+        let growth_percent = filter.growth_percent;
+        let view: ForecastsView = self.request(Request::Forecasts(filter)).await?;
+        // A leader of version 0.3.0 ignores the scenario.
+        if view.growth_percent != growth_percent {
+            return Err(Unavailable(
+                "`growth` is supported once every node runs this version".to_owned(),
+            ));
+        }
+        Ok(view)
     }
 
     /// Returns recent anomalies.
@@ -172,15 +195,24 @@ impl Filter {
 fn forecasts(shared: &Shared, report: &Report, filter: &Filter) -> ForecastsView {
     let in_time =
         |time: Option<i64>| filter.to.is_none_or(|to| time.is_some_and(|time| time <= to.0));
-    let all = report.forecasts.iter().filter(|one| in_time(one.reaches_at()));
-    let all: Vec<_> = all.filter(|one| filter.includes(shared, &one.labels, one.kind)).collect();
+    let factor = 1.0 + f64::from(filter.growth_percent) / 100.0;
+    let now = shared.shards.now().0;
+    let all = report.forecasts.iter().filter(|one| filter.includes(shared, &one.labels, one.kind));
+    let all = all.map(|one| match filter.growth_percent {
+        0 => Cow::Borrowed(one),
+        _ => Cow::Owned(one.scaled(factor, now)),
+    });
+    let mut all: Vec<_> = all.filter(|one| in_time(one.reaches_at())).collect();
+    all.sort_by(|one, other| one.urgency(other));
+    let headroom = report.headroom.iter().map(|one| one.scaled(factor));
     let is_filtered =
         filter.resource_id.is_some() || filter.kind.is_some() || filter.has_selector();
     ForecastsView {
         progress: filter.progress(report),
+        growth_percent: filter.growth_percent,
         total: all.len(),
-        forecasts: all.into_iter().take(filter.limit).map(Into::into).collect(),
-        headroom: if is_filtered { Vec::new() } else { report.headroom.clone() },
+        forecasts: all.iter().take(filter.limit).map(|one| one.as_ref().into()).collect(),
+        headroom: if is_filtered { Vec::new() } else { headroom.collect() },
     }
 }
 

@@ -8,7 +8,7 @@ use model::threshold::is_percentage;
 use series::{Labels, Matcher, NAME, Operator, Samples, Store};
 
 use crate::{
-    capacity,
+    capacity::{self, backfill::Backfill},
     models::{INACTIVE_AFTER, Key, Model, Models, Needs, STEP, WINDOW, key_of, metric_of},
     reader::{Interrupted, Reader},
     worker::Run,
@@ -72,6 +72,9 @@ fn register(
         let first = known.map_or(first, |model| model.first.min(first));
         let mut model = Model::new(labels.clone(), needs, run.complete_until - WINDOW);
         model.first = first;
+        if let Some(capacity) = &mut model.capacity {
+            capacity.backfill = Backfill::new(run.now);
+        }
         if let Some(known) = known {
             (model.labels, model.last) = (known.labels.clone(), known.last);
         }

@@ -25,7 +25,7 @@ pub struct ProgressView {
     pub computed_at: Option<WallTime>,
     /// Number of analysed series.
     pub series: usize,
-    /// Number of series whose history is still being read. They have no results yet.
+    /// Number of series whose history is still being read. They have no results yet, or no long-term trend.
     pub pending: usize,
     /// Number of series that do not fit into `analysis.memory`.
     pub skipped: usize,
@@ -66,6 +66,10 @@ impl From<&Labels> for SeriesView {
 pub struct ForecastsView {
     /// The state of the analysis.
     pub progress: ProgressView,
+    /// The assumed increase of the load, which all amounts and times include; 0 without a scenario.
+    #[serde(default)]
+    #[schema(required)]
+    pub growth_percent: u16,
     /// Number of matching forecasts, including those beyond `limit`.
     pub total: usize,
     /// The forecasts.
@@ -151,6 +155,18 @@ pub struct HeadroomView {
     /// The usage without the largest zone; null if there is only one.
     #[schema(required)]
     pub without_zone: Option<LossView>,
+}
+
+impl HeadroomView {
+    /// Returns the usage for a load that is `factor` times as high.
+    pub(crate) fn scaled(&self, factor: f64) -> Self {
+        let mut scaled = self.clone();
+        scaled.used_percent *= factor;
+        for loss in scaled.without_node.iter_mut().chain(&mut scaled.without_zone) {
+            loss.used_percent *= factor;
+        }
+        scaled
+    }
 }
 
 /// The usage of the rest of a cluster.

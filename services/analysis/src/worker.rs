@@ -157,6 +157,10 @@ impl Worker {
             self.headroom = (headroom::compute(run)?, HEADROOM_RUNS);
         }
         self.headroom.1 -= 1;
+        capacity::backfill::advance(&mut self.resources, run)?;
+        for query in &mut self.queries {
+            query.backfill(run)?;
+        }
         if run.allowance.skipped > 0 {
             self.exhausted_limit = Some(run.settings.memory);
         }
@@ -228,8 +232,12 @@ impl Worker {
     }
 
     fn progress(&self, run: &Run<'_>) -> ProgressView {
-        let warming = self.queries.iter().filter(|query| query.is_warming_up(run.now));
-        let pending = self.resources.values().filter(|model| !model.is_current(run.now)).count()
+        let warming = self
+            .queries
+            .iter()
+            .filter(|query| query.is_warming_up(run.now) || query.is_backfilling());
+        let is_pending = |model: &&Model| !model.is_current(run.now) || model.is_backfilling();
+        let pending = self.resources.values().filter(is_pending).count()
             + warming.map(|query| query.models.len().max(1)).sum::<usize>();
         let failed = self.queries.iter().filter_map(|query| {
             Some(format!("the query {} failed: {}", query.definition.name(), query.error.as_ref()?))

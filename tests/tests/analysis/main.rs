@@ -6,6 +6,7 @@ mod changes;
 mod doctor;
 mod forecasts;
 mod impact;
+mod planning;
 mod recommend;
 mod support;
 mod thresholds;

@@ -6,7 +6,11 @@ use anyhow::{Result, ensure};
 use bellwether_tests::{
     Config, Node, actions,
     containers::Engine,
-    operations::{action, expect, expect_failure_after_approval, with, word},
+    history::write_past,
+    operations::{
+        action, expect, expect_after_approval, expect_failure_after_approval, until_recommended,
+        with, word,
+    },
 };
 use serde_json::{Value, json};
 use tokio::{
@@ -66,7 +70,12 @@ fn docker(name: &str, operation: &str, socket: &Path) -> Value {
 
 async fn monitor(engine: &Engine) -> Result<Monitor> {
     let (socket, lossy) = (engine.socket(), proxy(engine, "lossy", false)?);
+    let bounds = json!({"cpu": {"min": 0.1, "max": 2}, "memory": {"min": "128MiB", "max": "1GiB"}});
     let mut all = vec![
+        with(
+            docker("resize", "resize", &socket),
+            &json!({"mode": "approve", "recommendation": bounds}),
+        ),
         with(
             docker("heal", "restart", &socket),
             &json!({"when": "critical", "verify": "1m", "resources": [WEB]}),
@@ -80,8 +89,10 @@ async fn monitor(engine: &Engine) -> Result<Monitor> {
         all.push(docker(&format!("lossy-{operation}"), operation, &lossy));
     }
     let source = json!({"docker": {"name": "local", "socket": socket}, "interval": "1s", "timeout": "900ms"});
-    let config =
-        Config::new().shards(2).extra(&format!("sources: [{source}]\nactions: {}\n", json!(all)));
+    let analysis = "history: {late: 3d}\nanalysis: {interval: 1s, cpu_percent: 100}";
+    let config = Config::new()
+        .shards(2)
+        .extra(&format!("sources: [{source}]\nactions: {}\n{analysis}", json!(all)));
     Ok(Monitor { agent: None, node: Node::start(&config).await? })
 }
 
@@ -135,6 +146,32 @@ async fn preserve_a_container_with_rm(engine: &Engine, monitor: &Monitor) -> Res
     engine.cli("exec cache true").await.map(drop)
 }
 
+/// `limits` are options of `docker run`, and `expected` the resulting CPU, quota, memory, and memory with swap.
+async fn resize(
+    engine: &Engine,
+    monitor: &Monitor,
+    name: &str,
+    limits: &str,
+    expected: &str,
+) -> Result<()> {
+    let client = &monitor.node.client();
+    let id = format!("container:local:shop:{name}:1");
+    engine
+        .cli(&RUN_WEB.replace("web", name).replace("--detach", &format!("--detach {limits}")))
+        .await?;
+    for (metric, value) in [("cpu_usage_percent", 10.0), ("memory_used_bytes", 1e7)] {
+        let selector = format!("bellwether_resource_{metric},resource_id={id}");
+        write_past(&monitor.node, &selector, 2, |_| value).await?;
+    }
+    until_recommended(client, &id, 2).await?;
+    let run = expect(client, "resize", &id, "awaiting_approval", "from 1000m to 250m").await?;
+    expect_after_approval(client, &run, "succeeded", "to 128Mi").await?;
+    let format = "{{.HostConfig.NanoCpus}} {{.HostConfig.CpuQuota}} {{.HostConfig.Memory}} {{.HostConfig.MemorySwap}}";
+    let found = engine.cli(&format!("inspect --format '{format}' {name}")).await?;
+    ensure!(found == expected, "{found}");
+    Ok(())
+}
+
 async fn reject_wrong_targets(engine: &Engine, monitor: &Monitor) -> Result<()> {
     let client = &monitor.node.client();
     expect(client, "delete", WEB, "failed", "was not created by an action").await?;
@@ -160,6 +197,14 @@ async fn integration_hosts_actions_restart_a_failed_container_once_and_change_no
     tokio::try_join!(
         restart_a_failed_container(&engine, &monitor),
         restart_a_slow_container(&engine, &monitor),
+        resize(
+            &engine,
+            &monitor,
+            "large",
+            "--cpus 1 --memory 1g --memory-swap 1g",
+            "250000000 0 134217728 134217728"
+        ),
+        resize(&engine, &monitor, "quota", "--cpu-quota 100000", "0 25000 134217728 -1"),
         preserve_a_container_with_rm(&engine, &monitor),
         perform_each_operation(&engine, &monitor, "", "completed"),
         perform_each_operation(&engine, &monitor, "lossy-", "it took effect"),

@@ -1,5 +1,6 @@
 //! The `kubernetes` action against a real API server.
 
+mod capacity;
 mod fixture;
 
 use std::time::Duration;
@@ -148,6 +149,9 @@ async fn integration_kubernetes_actions_restart_a_failed_deployment_once_and_rej
         perform_each_operation(&fixture, "lossy-", "it took effect"),
         reject_unsafe_changes(&fixture),
         limit_evictions(&fixture),
+        capacity::scale_on_a_forecast(&fixture),
+        capacity::apply_a_recommendation(&fixture, "rightsize", "accepted"),
+        capacity::apply_a_recommendation(&fixture, "lossy-rightsize", "it took effect"),
     )?;
     reject_restarts_that_replace_no_pod(&fixture).await?;
     reject_a_replaced_target(&fixture).await?;

@@ -30,7 +30,8 @@ export const hasCapacity: DataTest = async (signal) => {
   const { forecasts, headroom } = await get<Forecasts>("/api/v1/analysis/forecasts?limit=50", signal);
   if (forecasts.some((forecast) => forecast.method !== null || needsAttention(forecast)) || headroom.length > 0)
     return true;
-  return (await get<RecommendationList>("/api/v1/analysis/recommendations?limit=1", signal)).recommendations.length > 0;
+  const { recommendations } = await get<RecommendationList>("/api/v1/analysis/recommendations?limit=1", signal);
+  return recommendations.some(({ finding }) => finding !== "not_enough_data");
 };
 
 export const hasCost: DataTest = async (signal) => {

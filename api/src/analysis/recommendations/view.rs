@@ -1,6 +1,6 @@
 //! Response of `GET /api/v1/analysis/recommendations`.
 //!
-//! Query parameters: `kind` (comma-separated: `failure`, `requests`, `waste`), `cluster`, `namespace`,
+//! Query parameters: `kind` (comma-separated: `failure`, `requests`, `size`, `waste`), `cluster`, `namespace`,
 //! `resource_id`, and `limit` (1 to 5,000; default 100).
 
 use std::collections::BTreeMap;
@@ -9,11 +9,8 @@ use analyzer::recommend::{QuantityChange, Recommendation};
 use api_types::recommendations::{RecommendationView, RequestChangeView};
 
 pub(super) fn recommendation_view(one: Recommendation) -> RecommendationView {
-    let change = |QuantityChange { container, field, current, recommended }| RequestChangeView {
-        container,
-        field,
-        current,
-        recommended,
+    let change = |QuantityChange { container, field, current, recommended, .. }| {
+        RequestChangeView { container, field, current, recommended }
     };
     RecommendationView {
         kind: one.kind,

@@ -137,6 +137,9 @@ fn variables(call: &Call) -> Vec<(&'static str, String)> {
         ("ALERT_LABELS", json!(call.alert).to_string()),
         ("REQUESTED_BY", call.requested_by.clone()),
     ];
+    if !call.changes.is_empty() {
+        all.push(("CHANGES", json!(call.changes).to_string()));
+    }
     if let Some(target) = &call.target {
         all.extend([
             ("TARGET_ID", target.id.to_string()),

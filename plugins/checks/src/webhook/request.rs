@@ -28,7 +28,10 @@ impl Webhook {
 
     pub(super) async fn request(&self, call: &Call) -> Result<RequestBuilder, String> {
         let Call { id, cluster, action, run, requested_by, target, alert, .. } = call;
-        let body = json!({"cluster": cluster, "action": action, "run": run, "requested_by": requested_by, "target": target, "alert": alert});
+        let mut body = json!({"cluster": cluster, "action": action, "run": run, "requested_by": requested_by, "target": target, "alert": alert});
+        if !call.changes.is_empty() {
+            body["changes"] = json!(call.changes);
+        }
         let (body, now) = (body.to_string(), jiff::Timestamp::now().as_second());
         let mut request = (self.client(call).await?.post(&self.url))
             .header("content-type", "application/json")

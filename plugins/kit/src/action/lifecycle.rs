@@ -6,7 +6,7 @@ use serde::Deserialize;
 use super::Effect;
 
 /// The names, in the order of the variants.
-const NAMES: &[&str] = &["start", "stop", "restart", "create", "delete"];
+const NAMES: &[&str] = &["start", "stop", "restart", "create", "delete", "resize"];
 
 /// An operation on a container or an instance.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
@@ -22,13 +22,20 @@ pub enum Operation {
     Create,
     /// Deletes a target that this cluster created.
     Delete,
+    /// Sets a container's limits to the recommended values.
+    Resize,
 }
 
 impl Operation {
-    /// The configuration key.
-    pub const KEY: Key =
-        Key::new("operation", ValueType::OneOf("operation", NAMES), "The operation to perform.")
-            .required();
+    /// The configuration key for instances, which cannot be resized while they run.
+    pub const KEY: Key = Self::key(NAMES.split_at(Self::Resize as usize).0);
+    /// The configuration key for containers.
+    pub const CONTAINER_KEY: Key = Self::key(NAMES);
+
+    const fn key(names: &'static [&'static str]) -> Key {
+        Key::new("operation", ValueType::OneOf("operation", names), "The operation to perform.")
+            .required()
+    }
 
     /// Returns the name in the configuration.
     #[must_use]
@@ -40,7 +47,7 @@ impl Operation {
     #[must_use]
     pub fn effect(self) -> Effect {
         match self {
-            Self::Start | Self::Restart => Effect::Repair,
+            Self::Start | Self::Restart | Self::Resize => Effect::Repair,
             Self::Stop | Self::Delete => Effect::Change,
             Self::Create => Effect::Create,
         }

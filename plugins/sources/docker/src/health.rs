@@ -96,6 +96,9 @@ impl Rules<'_> {
             (Status::Running, _) => self.running(),
         };
         observation.faults.extend(self.crash_loop().into_iter().chain(self.out_of_memory()));
+        if self.out_of_memory().is_some() {
+            observation.metrics.set("oom_killed", 1.0);
+        }
         #[expect(clippy::cast_precision_loss, reason = "the count is far below 2^53")]
         observation.metrics.set("restarts", container.inspected.restart_count as f64);
         observation

@@ -170,6 +170,8 @@ impl Usage {
         };
         for (name, value) in [
             ("cpu_cores", cores),
+            ("cpu_unlimited", limits.cpu_limit().is_none().then_some(1.0)),
+            ("memory_unlimited", (limits.memory == 0.0).then_some(1.0)),
             ("cpu_throttled_percent", throttled),
             ("pids_usage_percent", percent(stats.pids_stats.current, stats.pids_stats.limit)),
             ("memory_used_bytes", stats.working_set()),

@@ -124,6 +124,7 @@ pub(crate) struct Config {
 pub(crate) struct HostConfig {
     pub(crate) auto_remove: bool,
     pub(crate) memory: f64,
+    pub(crate) memory_swap: f64,
     pub(crate) nano_cpus: f64,
     pub(crate) cpu_quota: f64,
     pub(crate) cpu_period: f64,

@@ -28,6 +28,12 @@ impl Ledger {
             Some(target) if !action.selects(&target.spec) => {
                 return Err(format!("the action does not select {}", target.spec.id));
             }
+            _ => {}
+        }
+        if let Some(bounds) = action.bounds.as_ref().filter(|_| run.call.changes.is_empty()) {
+            bounds.changes(run.resource(), inputs.recommendations, inputs.now.wall)?;
+        }
+        match &target {
             _ if run.cause == Cause::Manual => return Ok(()),
             Some(target) if action.is_forgeable_through(&target.spec) => {
                 return Err(

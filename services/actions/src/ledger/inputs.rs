@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, rc::Rc, sync::Arc};
 
 use alerts::{Labels, Now};
+use analyzer::Recommendations;
 use kit::action::Target;
 use model::{
     HealthStatus, Incarnation, Millis, ResourceId, ResourceSpec, ResourceType,
@@ -18,6 +19,7 @@ pub(crate) struct Inputs<'a> {
     /// The firing alerts, by the key in [`Cause::Alert`].
     pub(crate) alerts: &'a BTreeMap<String, Firing>,
     pub(crate) inventory: &'a dyn Inventory,
+    pub(crate) recommendations: &'a Recommendations,
 }
 
 /// The monitored resources.

@@ -20,7 +20,14 @@ impl Ledger {
     ) {
         let run = self.runs.get(&id).filter(|run| run.state == State::Preparing);
         let Some(action) = run.and_then(|run| inputs.action(&run.call.action)) else { return };
+        let changes = self.runs[&id].call.summary_of_changes();
         match result {
+            // An agent of version 0.3.0 would run its command without the values.
+            Ok(StepOutput::Plan(plan)) if !plan.summary.ends_with(&changes) => {
+                let detail =
+                    "nothing was changed: the plan omits the recommended values; upgrade the agent";
+                return self.finish(id, State::Failed, detail, inputs);
+            }
             Ok(StepOutput::Plan(plan)) => self.edit(id).plan = Some(plan),
             Ok(StepOutput::Text(error))
             | Err(

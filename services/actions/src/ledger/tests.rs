@@ -3,10 +3,12 @@
 mod automatic;
 mod manual;
 mod random;
+mod recommended;
 
 use std::{collections::BTreeMap, rc::Rc, sync::Arc};
 
 use alerts::Now;
+use analyzer::Recommendations;
 use kit::action::{ActionError, Plan, StepOutput, Target};
 use model::{
     HealthStatus::{self, Critical, Healthy},
@@ -27,6 +29,7 @@ struct World {
     resources: BTreeMap<ResourceId, Monitored>,
     alerts: BTreeMap<String, Firing>,
     workload: Option<String>,
+    scan: Recommendations,
     stored: BTreeMap<String, Arc<[u8]>>,
     ledger: Ledger,
     calls: Vec<Run>,
@@ -96,13 +99,15 @@ impl World {
             verify: Millis::from_secs(300),
             approval_timeout: Millis::from_secs(900),
             runner: Runner::Agent { name: None, action: String::new() },
+            bounds: None,
             digest: String::new(),
         };
         let (now, alerts, workload, stored, ledger, calls) = Default::default();
         let cluster =
             ClusterIdentity { id: uuid::Uuid::nil(), incarnation: 1, name: String::new() };
         let resources = (0..resources).map(|n| (id(n), resource(n))).collect();
-        Self { now, cluster, action, resources, alerts, workload, stored, ledger, calls }
+        let scan = Recommendations::default();
+        Self { now, cluster, action, resources, alerts, workload, scan, stored, ledger, calls }
     }
 
     fn step<T>(&mut self, change: impl FnOnce(&mut Ledger, &Inputs<'_>) -> T) -> T {
@@ -113,6 +118,7 @@ impl World {
             actions,
             alerts: &self.alerts,
             inventory: &self.resources,
+            recommendations: &self.scan,
         };
         let result = change(&mut self.ledger, &inputs);
         self.calls.extend(self.ledger.advance(&inputs));
@@ -140,7 +146,8 @@ impl World {
         let plan = Plan { cooldown_key: self.workload.clone(), ..Plan::default() };
         self.step(|ledger, inputs| {
             for id in ledger.ids(|run| run.state == State::Preparing) {
-                ledger.prepared(id, Ok(StepOutput::Plan(plan.clone())), inputs);
+                let summary = ledger.runs[&id].call.summary_of_changes();
+                ledger.prepared(id, Ok(StepOutput::Plan(Plan { summary, ..plan.clone() })), inputs);
             }
             for id in ledger.ids(|run| inputs.now.time >= run.deadline.time) {
                 ledger.inspected(id, Err(ActionError::Unknown(String::new())), inputs);

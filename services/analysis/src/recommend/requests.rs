@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use analysis::rightsizing::{Change, Container, Field, MIB, Workload};
+use analysis::rightsizing::{Change, Container, Field, MIB, Usage, Workload};
 use serde_json::{Value, json};
 
 use super::{QuantityChange, Recommendation, Scan, non_empty, workloads::Observed};
@@ -90,15 +90,14 @@ fn patch(observed: &Observed, changes: &Changes<'_>) -> Option<Value> {
 
 fn evidence(observed: &Observed, changes: &Changes<'_>) -> Vec<String> {
     let of_container = |(name, one): (&String, &Container)| {
-        let lines = [usage(one)].into_iter().chain(remarks(one));
+        let lines = [usage(&one.usage)].into_iter().chain(remarks(one));
         lines.map(|line| format!("{name}: {line}.")).collect::<Vec<_>>()
     };
     let mut lines: Vec<String> = observed.containers.iter().flat_map(of_container).collect();
     let hours = observed.containers.values().map(|one| one.usage.hours()).max().unwrap_or_default();
     let pods =
         if observed.pods == 1 { "1 pod".to_owned() } else { format!("{} pods", observed.pods) };
-    let caveat = if hours < HOURS_PER_WEEK { "; weekly peaks may be missing" } else { "" };
-    lines.extend((hours > 1).then(|| format!("Measured in {pods} over {hours} hours{caveat}.")));
+    lines.extend((hours > 1).then(|| format!("Measured in {pods} {}.", period(hours))));
     let is_guaranteed = observed.containers.values().flat_map(|one| [one.cpu, one.memory]);
     let is_guaranteed =
         { is_guaranteed }.all(|one| one.limit.is_some() && one.request == one.limit);
@@ -108,9 +107,14 @@ fn evidence(observed: &Observed, changes: &Changes<'_>) -> Vec<String> {
     lines
 }
 
-fn usage(container: &Container) -> String {
-    let cpu = container.usage.cpu().map(|cores| Field::CpuRequest.quantity(cores));
-    let memory = container.usage.memory().map(|bytes| format!("{:.0}Mi", bytes / MIB));
+pub(super) fn period(hours: usize) -> String {
+    let caveat = if hours < HOURS_PER_WEEK { "; weekly peaks may be missing" } else { "" };
+    format!("over {hours} hours{caveat}")
+}
+
+pub(super) fn usage(usage: &Usage) -> String {
+    let cpu = usage.cpu().map(|cores| Field::CpuRequest.quantity(cores));
+    let memory = usage.memory().map(|bytes| format!("{:.0}Mi", bytes / MIB));
     match (cpu, memory) {
         (Ok(cpu), Ok(memory)) => {
             format!("CPU {cpu} at the 95th percentile, memory {memory} at the peak")

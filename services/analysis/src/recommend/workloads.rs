@@ -14,7 +14,7 @@ use super::{MAX_SILENCE, Scan, container_key, finite, object_key};
 use crate::reader::Interrupted;
 
 /// Covers a weekly cycle.
-const HISTORY: i64 = 8 * DAY;
+pub(super) const HISTORY: i64 = 8 * DAY;
 const MAX_WORKLOADS: usize = 10_000;
 const MAX_CONTAINERS_PER_WORKLOAD: usize = 16;
 /// Maximum number of pods, of their owners, and of OOM-killed containers.

@@ -25,10 +25,11 @@ use bellwether_tests::{
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
 
+use super::capacity::{self, FORECAST};
 use crate::support::{Plane, WAIT_TIMEOUT, add_nodes, plane};
 
 pub(super) struct Fixture {
-    _node: Node,
+    pub(super) node: Node,
     pub(super) client: Client,
     /// The source's connection to the API server.
     pub(super) source: Proxy,
@@ -52,10 +53,12 @@ impl Fixture {
         let kubeconfig = plane.kubeconfig(User::Admin, Some(source.address()))?;
         let keys = json!({"name": "test", "kubeconfig_file": kubeconfig});
         node.configure(
-            &Config::new().extra(&format!("sources: [{{kubernetes: {keys}}}]\nactions: {actions}")),
+            &Config::new().extra(&format!(
+                "sources: [{{kubernetes: {keys}}}]\nactions: {actions}\n{FORECAST}"
+            )),
         )?;
         node.launch().await?;
-        Ok(Some(Self { client: node.client(), _node: node, source, plane }))
+        Ok(Some(Self { client: node.client(), node, source, plane }))
     }
 
     /// Creates a Deployment with one replica, and returns its resource id and API path once it is available.
@@ -126,6 +129,7 @@ fn actions(own: &Path, lossy: &Path, reader: &Path) -> Vec<Value> {
         with(build("evict-once", own, "evict"), &json!({"cooldown": "1h"})),
         build("forbidden", reader, "restart"),
     ];
+    all.extend(capacity::actions(own, lossy));
     for operation in ["restart", "scale", "cordon", "evict", "create", "delete"] {
         all.push(build(operation, own, operation));
         all.push(build(&format!("lossy-{operation}"), lossy, operation));

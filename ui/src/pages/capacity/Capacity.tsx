@@ -6,7 +6,7 @@ import { buildUrl, useQueryParams } from "../../base/url";
 import { AddCheckLink } from "../../components/AddCheckLink";
 import { Forecasts } from "../../components/analysis/Forecasts";
 import { Progress } from "../../components/analysis/parts";
-import { Card, Empty, Heading, Hint, QueryView, Select } from "../../components/layout";
+import { Card, Empty, Heading, Hint, QueryView, Select, Warning } from "../../components/layout";
 import { Headroom } from "./Headroom";
 import { Recommendations } from "./Recommendations";
 
@@ -22,6 +22,11 @@ const KINDS = {
   quota: "Kubernetes quotas",
   requests: "Kubernetes requests",
   other: "Other",
+};
+
+const SCENARIOS = {
+  "": "Current load",
+  ...Object.fromEntries([10, 20, 30, 50, 100, 200].map((percent) => [`${percent}%`, `${percent} % more load`])),
 };
 
 function FirstToRunOut({ data: { forecasts, total }, kind }: { data: ForecastsData; kind: string }) {
@@ -55,21 +60,26 @@ function FirstToRunOut({ data: { forecasts, total }, kind }: { data: ForecastsDa
 export default function Capacity() {
   const [parameters, change] = useQueryParams();
   const kind = parameters.get("kind") ?? "";
-  const query = useQuery<ForecastsData>(buildUrl("/api/v1/analysis/forecasts", { kind, limit: "500" }), 30);
+  const growth = parameters.get("growth") ?? "";
+  const query = useQuery<ForecastsData>(buildUrl("/api/v1/analysis/forecasts", { kind, growth, limit: "500" }), 30);
   return (
     <>
       <Heading title="Capacity">
         <Select label="Kind of capacity" value={kind} options={KINDS} onChange={(kind) => change({ kind })} />
+        <Select label="Growth scenario" value={growth} options={SCENARIOS} onChange={(growth) => change({ growth })} />
       </Heading>
       <QueryView query={query}>
         {(data) => (
           <>
             <Progress progress={data.progress} />
+            {data.growth_percent > 0 && (
+              <Warning>This is a scenario: all values include {data.growth_percent} % more load.</Warning>
+            )}
             <Card title="What runs out first">
               <FirstToRunOut data={data} kind={kind} />
             </Card>
             {!kind && data.headroom.length > 0 && <Headroom all={data.headroom} />}
-            {!kind && <Recommendations />}
+            {!kind && !growth && <Recommendations />}
           </>
         )}
       </QueryView>

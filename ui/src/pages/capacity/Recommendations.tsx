@@ -1,13 +1,42 @@
-import type { Recommendation, RecommendationList } from "../../api/schemas";
+import { useState } from "react";
+import { RUNS, useActions } from "../../api/actions";
+import type { ActionRunList, Recommendation, RecommendationList } from "../../api/schemas";
+import { usePermissions } from "../../api/session";
 import { useQuery } from "../../api/useQuery";
 import { count, money, number } from "../../base/format";
+import { buildUrl } from "../../base/url";
+import { RunButton } from "../../components/actions/RunButton";
+import { Runs } from "../../components/actions/Runs";
 import { ShowMore } from "../../components/analysis/parts";
 import { HealthIcon, ResourceLink } from "../../components/health";
 import { Badge, Card, Hint, QueryView, Warning } from "../../components/layout";
 import { Snippet } from "../../components/Snippet";
 import { withCode } from "../../components/withCode";
 
-function Item({ one }: { one: Recommendation }) {
+/** The actions that apply a resource's recommendation, and the latest run with its plan and approval. */
+function Apply({ target }: { target: string }) {
+  const { canWrite } = usePermissions();
+  const actions = useActions(60, target).data?.items.filter((action) => action.applies_recommendation) ?? [];
+  // Polls rarely, because the page can have hundreds of these. A request or an approval refetches at once.
+  const [isBusy, setBusy] = useState(false);
+  const runs = useQuery<ActionRunList>(buildUrl(RUNS, { resource: target, limit: "10" }), isBusy ? 3 : 60).data?.items;
+  const latest = runs?.find((run) => actions.some(({ name }) => name === run.action));
+  if (isBusy !== (latest?.finished === false)) setBusy(!isBusy);
+  return (
+    <>
+      {canWrite && actions.length > 0 && (
+        <div className="tools">
+          {actions.map((action) => (
+            <RunButton key={action.name} action={action} target={target} />
+          ))}
+        </div>
+      )}
+      {latest && <Runs runs={[latest]} emptyText="" />}
+    </>
+  );
+}
+
+function Item({ one, canApply }: { one: Recommendation; canApply?: boolean }) {
   const place = [one.cluster, one.namespace].filter(Boolean).join("/");
   const savings = Object.entries(one.saving_per_month).map(([currency, amount]) => money(amount, currency));
   return (
@@ -37,18 +66,21 @@ function Item({ one }: { one: Recommendation }) {
       )}
       <p>{withCode(one.action)}</p>
       {one.command && <Snippet name={`Patch command for ${one.subject}`} text={one.command} hidesName />}
+      {canApply && one.resource_id && one.changes.length > 0 && (
+        <Apply key={one.resource_id} target={one.resource_id} />
+      )}
     </li>
   );
 }
 
-function Items({ all }: { all: Recommendation[] }) {
+function Items({ all, canApply }: { all: Recommendation[]; canApply?: boolean }) {
   return (
     <ShowMore all={all} initial={5}>
       {(shown) => (
         <ul className="findings">
           {shown.map((one, place) => (
-            // biome-ignore lint/suspicious/noArrayIndexKey: items have no id and no state
-            <Item key={place} one={one} />
+            // biome-ignore lint/suspicious/noArrayIndexKey: items have no id, and `Apply` has its own key
+            <Item key={place} one={one} canApply={canApply} />
           ))}
         </ul>
       )}
@@ -57,6 +89,7 @@ function Items({ all }: { all: Recommendation[] }) {
 }
 
 function Lists({ list: { recommendations: all, total, warnings, computed_at } }: { list: RecommendationList }) {
+  const canApply = useActions(60).data?.items.some((action) => action.applies_recommendation);
   const failures = all.filter(({ kind }) => kind === "failure");
   const waiting = all.filter(({ finding }) => finding === "not_enough_data");
   const advice = all.filter((one) => !failures.includes(one) && !waiting.includes(one));
@@ -75,13 +108,13 @@ function Lists({ list: { recommendations: all, total, warnings, computed_at } }:
           <Warning key={text}>{withCode(text)}</Warning>
         ))}
         {advice.length > 0 ? (
-          <Items all={advice} />
+          <Items all={advice} canApply={canApply} />
         ) : (
-          empty("Nothing to resize. Recommendations need the metrics of Kubernetes workloads, or a cloud source.")
+          empty("Nothing to resize. Recommendations cover hosts, containers, Kubernetes workloads and cloud resources.")
         )}
         {waiting.length > 0 && (
           <details className="folded">
-            <summary>{count(waiting.length, "workload")} without enough data</summary>
+            <summary>{count(waiting.length, "resource")} without enough data</summary>
             <Items all={waiting} />
           </details>
         )}

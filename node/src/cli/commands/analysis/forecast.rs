@@ -21,7 +21,7 @@ use super::series::{amounts, note_limit, note_progress, subject};
 /// `bellwether report forecast`.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Examples:\n  bellwether report forecast                                     everything, the earliest first\n  bellwether report forecast --within 30d --kind disk            disks that fill within a month\n  bellwether report forecast host:n1                             one resource\n  bellwether report forecast host:n1 --metric cpu_usage_percent  its next 24 hours\n  bellwether report forecast --query 'sum(rate(orders_total[5m]))' --horizon 7d"
+    after_help = "Examples:\n  bellwether report forecast                                     everything, the earliest first\n  bellwether report forecast --within 30d --kind disk            disks that fill within a month\n  bellwether report forecast --growth 30%                        with 30 % more load\n  bellwether report forecast host:n1                             one resource\n  bellwether report forecast host:n1 --metric cpu_usage_percent  its next 24 hours\n  bellwether report forecast --query 'sum(rate(orders_total[5m]))' --horizon 7d"
 )]
 pub(crate) struct ForecastArgs {
     /// Resource ID, or a unique short name
@@ -36,6 +36,9 @@ pub(crate) struct ForecastArgs {
     /// Only what runs out within this time
     #[arg(long, value_name = "DURATION", conflicts_with = "series")]
     within: Option<Millis>,
+    /// Assume that usage and its growth are higher by this percentage, such as 30%
+    #[arg(long, value_name = "PERCENT", conflicts_with = "series", value_parser = analyzer::parse_growth)]
+    growth: Option<u16>,
     /// Maximum number of rows
     #[arg(long, default_value_t = 50, value_parser = clap::value_parser!(u16).range(1..=5_000))]
     limit: u16,
@@ -63,6 +66,7 @@ pub(super) async fn run(
     }
     query.push(("limit", args.limit.to_string()));
     query.extend(args.selector.map(|selector| ("labels", selector.to_string())));
+    query.extend(args.growth.map(|percent| ("growth", percent.to_string())));
     query.extend(args.kind.map(|kind| ("kind", kind)));
     query.extend(args.within.map(|time| ("within", time.to_string())));
     let json = client.get(&["api", "v1", "analysis", "forecasts"], &[], &query).await?.body;
@@ -73,6 +77,9 @@ pub(super) async fn run(
         ([], None) => "No disk, memory or other capacity is measured here.\n".to_owned(),
         (all, _) => output.table(&table(all)) + &headroom(&view.headroom, output),
     })?;
+    if view.growth_percent > 0 {
+        note(&format!("scenario: all values include {} % more load", view.growth_percent));
+    }
     note_limit(view.forecasts.len(), view.total);
     note_progress(&view.progress);
     Ok(Verdict::Good)

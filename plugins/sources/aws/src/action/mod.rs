@@ -131,6 +131,7 @@ impl Action {
             Operation::Stop => change!("StopInstances", stop_instances),
             Operation::Restart => change!("RebootInstances", reboot_instances),
             Operation::Delete => change!("TerminateInstances", terminate_instances),
+            Operation::Resize => unreachable!("`Operation::KEY` does not accept it"),
             Operation::Create => {
                 let token = (!dry_run).then(|| call.id.clone());
                 let request = self.template.request(&ec2.client, call).set_client_token(token);

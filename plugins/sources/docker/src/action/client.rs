@@ -17,7 +17,7 @@ use serde_json::Value;
 use crate::{
     api::{ApiError, Daemon, MAX_ITEM_BYTES},
     orchestrator::Orchestrator,
-    wire::{State, nullable},
+    wire::{HostConfig, State, nullable},
 };
 
 /// The timeout of a read. Only the action's `timeout` limits a change.
@@ -32,12 +32,6 @@ pub(super) struct Details {
     pub(super) restart_count: u64,
     pub(super) host_config: HostConfig,
     config: Config,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(default, rename_all = "PascalCase")]
-pub(super) struct HostConfig {
-    pub(super) auto_remove: bool,
 }
 
 #[derive(Default, Deserialize)]
@@ -59,6 +53,9 @@ impl Details {
         match (operation, Orchestrator::of(&self.config.labels)) {
             (Operation::Start | Operation::Restart, Some(Orchestrator { name, restart, .. })) => {
                 Err(format!("is managed by {name}; use {restart} instead"))
+            }
+            (Operation::Resize, Some(Orchestrator { name, .. })) => {
+                Err(format!("is managed by {name}; change its limits there"))
             }
             _ => Ok(()),
         }

@@ -24,9 +24,9 @@ pub(super) struct Action {
 impl DeclaredAction for Action {
     const NAME: &'static str = "docker";
     const ABOUT: &'static str =
-        "Starts, stops, restarts, creates or deletes a container of Docker or Podman.";
+        "Starts, stops, restarts, resizes, creates or deletes a container of Docker or Podman.";
     const KEYS: &'static [Key] = &[
-        Operation::KEY,
+        Operation::CONTAINER_KEY,
         Key::new(
             "socket",
             ValueType::File(FileContent::Runtime),

@@ -1,9 +1,10 @@
-//! The `docker` action: starts, stops, restarts, creates and deletes containers.
+//! The `docker` action: starts, stops, restarts, resizes, creates and deletes containers.
 //!
 //! Invariant: an existing container is addressed by the full id that its source saw, never by its name.
 
 mod client;
 mod declared;
+mod resize;
 pub(crate) mod sources;
 
 use std::time::Duration;
@@ -29,6 +30,13 @@ pub const ACTION: ActionKind = ActionKind::of::<Action>();
 impl Executor for Action {
     fn prepare<'a>(&'a self, call: &'a Call) -> BoxFuture<'a, Result<Plan, String>> {
         Box::pin(async move {
+            // The node cannot validate this for an entry in an agent's file.
+            if (self.operation == Operation::Resize) == call.changes.is_empty() {
+                return Err(
+                    "`operation: resize` and the action's `recommendation` require each other"
+                        .to_owned(),
+                );
+            }
             match self.operation {
                 Operation::Create => self.plan_creation(call).await,
                 _ => self.plan_change(call).await,
@@ -125,6 +133,7 @@ impl Action {
             call.check_created(&name, found.label(CLUSTER_LABEL))?;
         }
         found.check_orchestrator(self.operation).map_err(|reason| format!("{name} {reason}"))?;
+        resize::check(call, &found.host_config)?;
         // In Docker 20.10 and Podman 4.3, a restart races with the removal that follows the exit.
         if self.is_stopping() && found.host_config.auto_remove {
             return Err(format!(
@@ -148,6 +157,7 @@ impl Action {
             )));
         }
         let (method, path) = match self.operation {
+            Operation::Resize => return resize::apply(client, call, id, &found.host_config).await,
             Operation::Delete => (Method::DELETE, format!("/containers/{id}?force=true")),
             operation => (Method::POST, format!("/containers/{id}/{}", operation.name())),
         };
@@ -179,6 +189,8 @@ impl Action {
             Operation::Create => started.filter(|_| found.label(CALL_LABEL) == Some(&call.id)),
             Operation::Stop => (found.state.status == Status::Exited)
                 .then(|| "the container has exited".to_owned()),
+            Operation::Resize => resize::is_applied(call, &found.host_config)
+                .then(|| "the container has the planned limits".to_owned()),
             Operation::Delete => None,
         }
     }

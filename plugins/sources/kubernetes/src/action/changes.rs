@@ -11,6 +11,7 @@ use super::{
     api::{Api, Request, Verb},
     declared::{Action, Operation},
     reference::Reference,
+    resize,
 };
 use crate::{
     Name, Object, clock,
@@ -50,6 +51,7 @@ impl Action {
             Operation::Create => Ok(create(reference, self.template.clone(), call)),
             Operation::Restart => restart(reference, &current.await?, call),
             Operation::Scale => self.scale.change(api, reference, &current.await?).await,
+            Operation::Resize => resize::change(reference, current.await?, call),
             Operation::Cordon => current
                 .await
                 .map(|_| Change::patch("cordon", reference, &json!({"unschedulable": true}))),
@@ -60,7 +62,7 @@ impl Action {
 }
 
 /// Returns the reason why a new pod template would not replace all pods.
-fn rollout_blocker(workload: &Value) -> Option<&'static str> {
+pub(super) fn rollout_blocker(workload: &Value) -> Option<&'static str> {
     let (spec, count) = (&workload["spec"], |value: &Value| value.as_u64().unwrap_or_default());
     let has_unready_pod = count(&workload["status"]["readyReplicas"]) < count(&spec["replicas"]);
     if spec["paused"] == true {

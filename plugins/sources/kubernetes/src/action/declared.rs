@@ -31,6 +31,7 @@ pub(super) struct Action {
 pub(super) enum Operation {
     Restart,
     Scale,
+    Resize,
     Cordon,
     Evict,
     Create,
@@ -45,7 +46,7 @@ impl DeclaredAction for Action {
             "operation",
             ValueType::OneOf(
                 "operation",
-                &["restart", "scale", "cordon", "evict", "create", "delete"],
+                &["restart", "scale", "resize", "cordon", "evict", "create", "delete"],
             ),
             "The operation to perform.",
         )
@@ -79,7 +80,7 @@ impl DeclaredAction for Action {
 
     fn effect(&self) -> Effect {
         match self.operation {
-            Operation::Restart => Effect::Repair,
+            Operation::Restart | Operation::Resize => Effect::Repair,
             Operation::Create => Effect::Create,
             _ => Effect::Change,
         }

@@ -1,4 +1,4 @@
-//! The `kubernetes` action: restarts, scales, cordons, evicts, creates and deletes objects.
+//! The `kubernetes` action: restarts, scales, resizes, cordons, evicts, creates and deletes objects.
 //!
 //! Invariant: a request that changes an existing object contains the discovered UID, so the API server rejects it for
 //! a replacement and in any other cluster.
@@ -7,6 +7,7 @@ mod api;
 mod changes;
 mod declared;
 mod reference;
+mod resize;
 mod scale;
 
 use futures_util::future::BoxFuture;
@@ -102,6 +103,9 @@ impl Action {
             ),
             Operation::Scale => {
                 (is_same && spec["replicas"] == plan.state["to"], "has the planned replicas")
+            }
+            Operation::Resize => {
+                (is_same && resize::is_applied(object.clone(), call), "has the planned values")
             }
             Operation::Cordon => (is_same && spec["unschedulable"] == true, "is cordoned"),
             Operation::Evict | Operation::Delete => {

@@ -86,6 +86,7 @@ impl Operation {
         match self {
             Self::Restart => vec![of::<Deployment>(), of::<StatefulSet>(), of::<DaemonSet>()],
             Self::Scale => vec![of::<Deployment>(), of::<StatefulSet>()],
+            Self::Resize => [Self::Restart.kinds(), vec![of::<CronJob>()]].concat(),
             Self::Cordon => vec![of::<Node>()],
             Self::Evict => vec![of::<Pod>()],
             Self::Create | Self::Delete => {
