@@ -94,7 +94,7 @@ optional_features=(aws google azure s3)
 # shellcheck disable=SC2034
 core_areas=(databases full kubernetes pulsar ui)
 # shellcheck disable=SC2034
-other_areas=(alertmanager brokers chaos clients clouds hosts logs mail networks oidc profiles prometheus sinks stores)
+other_areas=(alertmanager brokers chaos clients clouds findings hosts logs mail networks oidc profiles prometheus sinks stores)
 
 # Sets `selection` to cargo's arguments. Arguments: the profile, and a comma-separated list of optional features or `all`.
 select_crates() {

@@ -94,5 +94,6 @@ pub fn all() -> Vec<Bench> {
         events::publish::BENCH,
         scrape::profiles::BENCH,
         logs::BENCH,
+        kubernetes::findings::BENCH,
     ]
 }

@@ -4,6 +4,7 @@
 //! The peer turns the objects into metrics. Bellwether evaluates their health and stores it durably.
 
 mod cluster;
+pub(super) mod findings;
 mod state_metrics;
 mod table;
 mod updates;
@@ -118,18 +119,21 @@ async fn idle_memory(process: &Process) -> Result<u64> {
 async fn ours(plan: &Plan, cluster: &Cluster) -> Result<(WatchResults, Delay)> {
     let started_at = Instant::now();
     let node = ours::start(plan, &cluster.config()?).await?;
-    let known = async || {
-        let metrics = node.client().metrics().await?;
-        let of = |labels: &str| metrics.sum("bellwether_resources", labels);
-        let known = ["KUBERNETES_NODE", "KUBERNETES_POD"].map(|of_type| {
-            let labels = format!("resource_type=\"{of_type}\"");
-            of(&labels) - of(&format!("{labels},health_status=\"UNKNOWN\""))
-        });
-        Ok::<_, anyhow::Error>(known.iter().sum::<f64>())
-    };
+    let known = async || known_objects(&node).await;
     let results = measure(plan, cluster, node.process()?, started_at, known).await?;
     let delay = updates::visibility_delay(plan, cluster, &node.address()).await?;
     Ok((results, delay))
+}
+
+/// Returns the number of nodes and pods whose health is known.
+async fn known_objects(node: &harness::Node) -> Result<f64> {
+    let metrics = node.client().metrics().await?;
+    let of = |labels: &str| metrics.sum("bellwether_resources", labels);
+    let known = ["KUBERNETES_NODE", "KUBERNETES_POD"].map(|of_type| {
+        let labels = format!("resource_type=\"{of_type}\"");
+        of(&labels) - of(&format!("{labels},health_status=\"UNKNOWN\""))
+    });
+    Ok(known.iter().sum::<f64>())
 }
 
 async fn measure_peer(
@@ -168,7 +172,7 @@ async fn measure(
     tokio::time::sleep(SETTLE).await;
     for (change, cost) in Change::ALL.into_iter().zip(&mut cpu_ms) {
         let before = process.resource_usage()?.cpu_seconds;
-        let updates = updates::make(plan, cluster, change).await?;
+        let updates = updates::make(plan, cluster, change, updates::UPDATES_PER_SECOND).await?;
         tokio::time::sleep(SETTLE).await;
         // Convert to milliseconds per 1,000 updates: two factors of 1,000.
         *cost = (process.resource_usage()?.cpu_seconds - before) * 1e6 / updates;

@@ -51,6 +51,11 @@ kubernetes:
   # Read ServiceMonitor, PodMonitor, Probe and PrometheusRule objects. Adds the permission to list them.
   prometheus_operator: false
 
+# Security findings. Adds a separate role that can list RBAC objects, network policies and Trivy's VulnerabilityReports.
+# Exceptions go in `declarations.findings`.
+findings:
+  enabled: false
+
 # Namespaces whose Checks and monitors may use that namespace's Secrets and ConfigMaps. Adds the permission to get them.
 # Anyone who can create such an object there can then obtain those Secrets.
 secretNamespaces: []

@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use client::ProbeError;
 use futures_util::future::BoxFuture;
-use model::{Metrics, Miss, Outcome, details::Details, diagnosis::Diagnosis, outcome::sanitize};
+use model::{
+    Metrics, Miss, Outcome, ResourceId, details::Details, diagnosis::Diagnosis, outcome::sanitize,
+};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
@@ -65,6 +67,11 @@ pub trait Probe: Send + Sync + 'static {
     /// Returns the details of the last run that reached the target, for the kinds that collect any.
     fn details(&self) -> Option<Arc<Details>> {
         None
+    }
+
+    /// Returns [`Source::object_details`].
+    fn object_details(&self, id: &ResourceId) -> Option<Details> {
+        self.source()?.object_details(id)
     }
 }
 

@@ -10,7 +10,7 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use futures_util::future::BoxFuture;
 use model::{
-    Resource, ResourceId, ResourceSpec, change::ResourceChange, cost,
+    Resource, ResourceId, ResourceSpec, change::ResourceChange, cost, details::Details,
     observation::SourceObservation,
 };
 use serde::{Deserialize, Serialize};
@@ -56,6 +56,12 @@ pub trait Source: Send + Sync + 'static {
     fn reaches<'a>(&'a self, target: &'a str) -> BoxFuture<'a, bool> {
         let _ = target;
         Box::pin(std::future::ready(false))
+    }
+
+    /// Returns the details of a discovered resource from memory. The source's kind must declare `HAS_DETAILS`.
+    fn object_details(&self, id: &ResourceId) -> Option<Details> {
+        let _ = id;
+        None
     }
 
     /// Runs a cost query, if the source has cost data. This may be CPU-intensive.

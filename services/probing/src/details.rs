@@ -1,11 +1,12 @@
 //! Routes queries for the details of a check. The probe holds them in memory, so a query goes to the leader of the
 //! resource's shard, and from there to the node that runs the check if it has a `probe_region`. Any node
-//! can query an agent.
+//! can query an agent. The details of a discovered object are held by the probe of its source.
 
 use std::{sync::Arc, time::Duration};
 
 use futures_util::future::BoxFuture;
-use model::{ResourceId, ResourceSpec, details::Details};
+use kit::Probe;
+use model::{Owner, ResourceId, ResourceSpec, details::Details};
 use raft::Shards;
 use serde_json::json;
 
@@ -27,16 +28,34 @@ impl Probing {
     ) -> BoxFuture<'static, Result<Option<Arc<Details>>, String>> {
         let Self { own, running, shards, hub, .. } = self.clone();
         Box::pin(async move {
+            let id = spec.id.clone();
+            let spec = source_of(&shards, &id).unwrap_or(spec);
             if !has_details(own.kinds, &spec.check) {
                 return Ok(None);
             }
             if let Some(agent) = &spec.probe_agent {
-                return hub.details(agent, &spec.id).await;
+                return hub.details(agent, &id).await;
             }
-            let local = query_as_leader(&running, &shards, &spec.id);
-            peer_query(&spec.id).send_to_leader(&shards, &spec.id, local).await
+            let local = query_as_leader(&running, &shards, &id);
+            peer_query(&id).send_to_leader(&shards, &spec.id, local).await
         })
     }
+}
+
+/// Returns the source that reports a resource's health, unless the resource has a check of its own.
+pub(crate) fn source_of(shards: &Shards, id: &ResourceId) -> Option<Arc<ResourceSpec>> {
+    let row = shards.local_resource(id).filter(|row| row.spec.check.feed().is_some())?;
+    let Owner::Source(source) = &row.identity.owner else { return None };
+    Some(Arc::clone(&shards.local_resource(&source.parse().ok()?)?.spec))
+}
+
+/// Returns the details of `id` from the probe of `holder`, which is that resource or its source.
+pub(crate) fn read(
+    probe: &dyn Probe,
+    holder: &ResourceId,
+    id: &ResourceId,
+) -> Option<Arc<Details>> {
+    if holder == id { probe.details() } else { probe.object_details(id).map(Arc::new) }
 }
 
 fn peer_query(id: &ResourceId) -> PeerQuery {
@@ -56,14 +75,16 @@ async fn query_as_leader(
     shards: &Shards,
     id: &ResourceId,
 ) -> Result<Option<Arc<Details>>, String> {
-    if let Some(node) = running.moved_to(id) {
+    let source = source_of(shards, id);
+    let holder = source.as_ref().map_or(id, |source| &source.id);
+    if let Some(node) = running.moved_to(holder) {
         return peer_query(id).send(shards, node).await;
     }
     if let Some(probe) = running.pinned.get(id) {
         return probe.query_details(id).await;
     }
-    match running.delegated.get(id) {
+    match running.delegated.get(holder) {
         Some(probe) => probe.query_details(id).await,
-        None => Ok(running.local.get(id).and_then(|probe| probe.details())),
+        None => Ok(running.local.get(holder).and_then(|probe| read(&*probe, holder, id))),
     }
 }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
 use kit::{Probe, ProbeResult};
-use model::ResourceId;
+use model::{ResourceId, details::Details};
 use parking_lot::Mutex;
 use raft::Shards;
 use tokio::{task::JoinSet, time::Instant};
@@ -35,5 +35,9 @@ impl Probe for FeedingProbe {
             run.spawn(async move { actors::feed(&shards, &id, &source).await });
         }
         self.probe.run(deadline)
+    }
+
+    fn object_details(&self, id: &ResourceId) -> Option<Details> {
+        self.probe.object_details(id)
     }
 }

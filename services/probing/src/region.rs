@@ -25,8 +25,8 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use crate::{
-    LocalNode, cache::ProbeCache, decode, encode, feeding::FeedingProbe, has_details, is_source,
-    running_probes::PeerQuery,
+    LocalNode, cache::ProbeCache, decode, details, encode, feeding::FeedingProbe, has_details,
+    is_source, running_probes::PeerQuery,
 };
 
 /// The call that returns the details of a check that a node runs for another region. Its request is the resource's id.
@@ -138,7 +138,10 @@ impl RegionCheckRunner {
             },
         );
         shards.register_call(REGION_DETAILS, Arc::clone(&runner), |runner, body, _| async move {
-            encode(&runner.cache.get(&decode(&body)?).and_then(|probe| probe.details()))
+            let id = decode(&body)?;
+            let source = runner.shards.as_ref().and_then(|shards| details::source_of(shards, &id));
+            let holder = source.as_ref().map_or(&id, |source| &source.id);
+            encode(&runner.cache.get(holder).and_then(|probe| details::read(&*probe, holder, &id)))
         });
         runner
     }

@@ -111,6 +111,8 @@ impl Settings<'_> {
             "--advertise-address=192.0.2.1",
             "--service-cluster-ip-range=198.51.100.0/24",
             "--authorization-mode=RBAC",
+            // As in any real cluster. No kubelet runs these pods.
+            "--allow-privileged=true",
             // Pods need no credentials here.
             "--disable-admission-plugins=ServiceAccount",
         ]);

@@ -16,7 +16,7 @@ use crate::{
 /// Each client has its own pods, and changes and reverts them one at a time.
 const CLIENTS: usize = 20;
 const PODS: usize = 10;
-const UPDATES_PER_SECOND: f64 = 200.0;
+pub(super) const UPDATES_PER_SECOND: f64 = 200.0;
 const WINDOW: Duration = Duration::from_secs(10);
 /// Rate of the updates that are polled for until they are visible.
 const WATCHED_PER_SECOND: f64 = 20.0;
@@ -54,15 +54,15 @@ impl Change {
     }
 }
 
-async fn offer(plan: &Plan, cluster: &Cluster, change: Change) -> Result<Load> {
+async fn offer(plan: &Plan, cluster: &Cluster, change: Change, rate: f64) -> Result<Load> {
     let clients = (0..CLIENTS).map(|n| Updates::new(cluster, n, change)).collect();
     let span = plan.span(WINDOW);
-    drive(clients, Pace::Open(UPDATES_PER_SECOND), Duration::ZERO, span).await
+    drive(clients, Pace::Open(rate), Duration::ZERO, span).await
 }
 
 /// Updates pods for the measurement window. Returns the number of updates.
-pub(super) async fn make(plan: &Plan, cluster: &Cluster, change: Change) -> Result<f64> {
-    let load = offer(plan, cluster, change).await?;
+pub(super) async fn make(plan: &Plan, cluster: &Cluster, change: Change, rate: f64) -> Result<f64> {
+    let load = offer(plan, cluster, change, rate).await?;
     ensure!(
         load.kept_up > 0.9,
         "the API server accepted only a fraction of {} of the updates",
@@ -80,7 +80,7 @@ pub(super) async fn visibility_delay(
 ) -> Result<Delay> {
     let alone = watch_updates(plan, cluster, address).await?;
     // The API server may fall behind both loads, which then counts as our delay.
-    let churn = offer(plan, cluster, Change::Readiness);
+    let churn = offer(plan, cluster, Change::Readiness, UPDATES_PER_SECOND);
     let (under_churn, _) = tokio::try_join!(watch_updates(plan, cluster, address), churn)?;
     Ok(Delay { alone, under_churn })
 }

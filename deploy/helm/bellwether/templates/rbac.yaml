@@ -87,6 +87,44 @@ rules:
     resources: [servicemonitors, podmonitors, probes, prometheusrules]
     verbs: [list]
   {{- end }}
+{{- if (.Values.findings).enabled }}
+{{- $findingsRole := printf "%s-findings.%s" $name .Release.Namespace }}
+---
+# Security findings. The last three groups need not be installed.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: {{ $findingsRole }}
+rules:
+  - apiGroups: [rbac.authorization.k8s.io]
+    resources: [roles, rolebindings, clusterroles, clusterrolebindings]
+    verbs: [list, watch]
+  - apiGroups: [networking.k8s.io]
+    resources: [networkpolicies]
+    verbs: [list, watch]
+  - apiGroups: [cilium.io]
+    resources: [ciliumnetworkpolicies, ciliumclusterwidenetworkpolicies]
+    verbs: [list, watch]
+  - apiGroups: [crd.projectcalico.org]
+    resources: [networkpolicies, globalnetworkpolicies]
+    verbs: [list, watch]
+  - apiGroups: [aquasecurity.github.io]
+    resources: [vulnerabilityreports]
+    verbs: [list, watch]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: {{ $findingsRole }}
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: {{ $findingsRole }}
+subjects:
+  - kind: ServiceAccount
+    name: {{ $name }}
+    namespace: {{ .Release.Namespace }}
+{{- end }}
 {{- range .Values.secretNamespaces }}
 {{- if eq . $.Release.Namespace }}{{ fail "secretNamespaces must not include the release's namespace, which has the nodes' keys" }}{{ end }}
 ---

@@ -10,6 +10,7 @@ kubernetes:
   custom_resources: true
   write_status: true
   prometheus_operator: true
+findings: { enabled: true }
 secretNamespaces: [web]
 declarations:
   resources: [{ type: ENDPOINT, name: shop, url: "https://shop.example/" }]

@@ -10,9 +10,16 @@ use model::{
 use serde::de::DeserializeOwned;
 
 use crate::{
-    ClusterState, Name, Object, annotated_checks::Address, cluster::Counted,
-    selection::PodTemplate, usage::Amount,
+    ClusterState, Name, Object,
+    annotated_checks::Address,
+    cluster::Counted,
+    pods::{Interner, Pod},
+    selection::PodTemplate,
+    usage::Amount,
 };
+
+/// As in kubectl.
+pub(crate) const DEFAULT_PAGE_SIZE: u32 = 500;
 
 /// A Kubernetes object kind: its API resource, the fields that are used, and its health rules.
 ///
@@ -29,6 +36,9 @@ pub(crate) trait Kind:
     const TYPE: Option<ResourceType>;
     /// Feeds (plural resource names) needed to evaluate this kind. While one is unavailable, so is this kind.
     const REQUIRED_FEEDS: &'static [&'static str] = &[];
+
+    /// Number of objects per page of a list.
+    const PAGE_SIZE: u32 = DEFAULT_PAGE_SIZE;
 
     /// True if `metrics.k8s.io` reports CPU and memory usage for this kind.
     const HAS_USAGE_METRICS: bool = false;
@@ -47,6 +57,16 @@ pub(crate) trait Kind:
 
     /// Drops unused data that cannot be omitted from the type.
     fn drop_unused(&mut self) {}
+
+    /// Replaces data that other objects have too by a shared copy.
+    fn intern(&mut self, interner: &mut Interner) {
+        let _ = interner;
+    }
+
+    /// Returns a workload's template as a pod, if it is readable.
+    fn template_pod(&self) -> Option<&Object<Pod>> {
+        None
+    }
 
     /// Carries history over from the previous version of the object. A new watcher has no history and must still reach
     /// the same health.
@@ -175,6 +195,11 @@ pub(crate) struct ApiResource {
 }
 
 impl ApiResource {
+    /// Returns a cluster-scoped kind of the same group and version.
+    pub(crate) const fn cluster_scoped(self, kind: &'static str, plural: &'static str) -> Self {
+        Self { kind, plural, scope: Scope::Cluster, ..self }
+    }
+
     /// Returns the URL path of the collection, in one namespace or in all.
     pub(crate) fn path(&self, namespace: Option<&str>) -> String {
         let Self { group, version, plural, .. } = self;

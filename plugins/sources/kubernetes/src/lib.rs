@@ -14,8 +14,11 @@ mod api_error;
 mod clock;
 mod cluster;
 mod conditions;
+mod cost;
 mod declared;
 mod degraded;
+mod details;
+mod findings;
 mod kind;
 mod kinds;
 mod limits;
@@ -90,6 +93,10 @@ impl Prober for Kubernetes {
         let mut cluster =
             Cluster::new(&check_context.spec.name, access, check.settings(check_context)?);
         cluster.exporter = check.exporter(&self.0);
+        cluster.series.clone_from(&self.0.series);
+        let source = check_context.spec.id.clone();
+        cluster.findings =
+            self.0.findings.clone().map(|store| findings::Reporter { store, source });
         cluster.state.write().check_kinds = self.0.kinds;
         Ok(Arc::new(SourceProbe::new(Arc::new(cluster), probe::check_source)))
     }

@@ -58,7 +58,8 @@ impl Name {
         self.rest().split_once(':').map_or(self.rest(), |(_, name)| name)
     }
 
-    fn rest(&self) -> &str {
+    /// Returns the name without the kind.
+    pub(crate) fn rest(&self) -> &str {
         self.0.split_once(':').map_or("", |(_, rest)| rest)
     }
 

@@ -13,7 +13,7 @@ use serde::{
     },
 };
 
-use crate::{Kind, Name, usage::Amount};
+use crate::{Kind, Name, pods::Interner, usage::Amount};
 
 /// Prefixes of the annotations that are retained for every kind.
 const RETAINED_ANNOTATIONS: [&str; 2] = ["bellwether.dev/", "kubernetes.io/config.mirror"];
@@ -170,6 +170,10 @@ impl<K: Kind> Object<K> {
     /// Returns this object with the `spec`, `status` and generation of `previous`.
     pub(crate) fn with_state_of(self, previous: &Self) -> Self {
         Self { generation: previous.generation, own: previous.own.clone(), ..self }
+    }
+
+    pub(crate) fn intern(&mut self, interner: &mut Interner) {
+        self.own.intern(interner);
     }
 
     /// Carries over the kind's history from the previous version.

@@ -21,11 +21,13 @@ use crate::{
     api_error::ApiError,
     clock,
     cluster::{self, ClusterCounts, ControlPlane, Counted},
-    events::Explanations,
+    events::{Explanations, Warnings},
     kinds::{self, Tables, WatchedKind},
     limits::Limits,
     liveness::Outage,
+    namespaces::NamespaceUsage,
     nodes::{Node, NodeStats},
+    pods::Interner,
     selection::SelectorIndex,
     session::Ping,
     usage::Amount,
@@ -51,6 +53,9 @@ pub(crate) struct ClusterState {
     hashed: BTreeMap<ResourceId, Name>,
     /// Recent Event messages.
     pub(crate) explanations: Explanations,
+    pub(crate) warnings: Warnings,
+    pub(crate) interner: Interner,
+    pub(crate) namespace_usage: BTreeMap<Name, NamespaceUsage>,
     pub(crate) watches: WatchStatuses,
     /// Index from pod selectors to workloads.
     pub(crate) selection: SelectorIndex,
@@ -110,6 +115,11 @@ impl ClusterState {
         name.id(&self.cluster)
     }
 
+    /// Returns the name of a resource's object.
+    pub(crate) fn name_of(&self, id: &ResourceId) -> Option<Name> {
+        self.hashed.get(id).cloned().or_else(|| Name::read(id, &self.cluster))
+    }
+
     /// Returns a cached object.
     pub(crate) fn get<K: WatchedKind>(&self, name: &Name) -> Option<&Object<K>> {
         K::table(&self.tables).get(name).map(|object| &**object)
@@ -158,6 +168,7 @@ impl ClusterState {
                 self.hashed.insert(self.id(&name), name);
             }
         }
+        object.intern(&mut self.interner);
         let previous = K::table_mut(&mut self.tables).insert(name.clone(), Box::new(object));
         self.changed(&name, previous.as_deref())
     }
@@ -282,8 +293,7 @@ impl ClusterState {
 
     /// Returns the current view of a resource.
     pub(crate) fn view_by_id(&self, id: &ResourceId, now: WallTime) -> ResourceLookup {
-        let name = self.hashed.get(id).cloned().or_else(|| Name::read(id, &self.cluster));
-        match name {
+        match self.name_of(id) {
             Some(name) if name.prefix() == CustomWorkload::PREFIX => {
                 CustomWorkload::look(&name, self, now)
             }

@@ -49,7 +49,6 @@ const WATCH_TIMEOUT_MARGIN: Duration = Duration::from_secs(5);
 const RESUME_SETTLE_TIME: Duration = Duration::from_secs(1);
 /// Timeout for a request; sized for one page of a list.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
-const PAGE_SIZE: u32 = 500;
 /// Maximum number of kinds that are listed concurrently, to limit the load on the API server.
 pub(crate) const MAX_CONCURRENT_LISTS: usize = 2;
 /// A watch that has been failing for this long is reported as unavailable.
@@ -148,7 +147,8 @@ impl<'a> WatchContext<'a> {
 
 impl<'a, C: Cache> Watch<'a, C> {
     fn new(round: WatchContext<'a>, cache: C, namespace: Option<&'a str>) -> Self {
-        cache.interrupt(namespace);
+        // A kind is not synced while one of its namespaces is still being listed.
+        cache.register(namespace);
         Self { round, namespace, version: None, was_interrupted: false, failing: None, cache }
     }
 
@@ -186,7 +186,7 @@ impl<'a, C: Cache> Watch<'a, C> {
         let _turn = self.round.list_permits.acquire().await;
         let (mut listed, mut rest) = (BTreeSet::new(), String::new());
         loop {
-            let page = self.page(session, PAGE_SIZE, &rest).await?;
+            let page = self.page(session, C::PAGE_SIZE, &rest).await?;
             for object in page.items {
                 listed.insert(self.cache.identify(&object).0);
                 self.cache.put(object);

@@ -28,6 +28,15 @@ impl WatchStatuses {
         previous != Some(status)
     }
 
+    /// Marks a watch as syncing, unless it has failed.
+    pub(crate) fn interrupt(&mut self, feed: &'static str, scope: Option<&str>) {
+        let status =
+            self.watches.entry((feed, scope.map(Into::into))).or_insert(FeedState::Syncing);
+        if *status == FeedState::Synced {
+            *status = FeedState::Syncing;
+        }
+    }
+
     /// Marks the whole cluster as unavailable. Returns true if that is a change. The first reason is retained, since
     /// later errors are often caused by it.
     pub(crate) fn mark_disconnected(&mut self, reason: &str) -> bool {

@@ -29,6 +29,7 @@ import { Ports } from "./Ports";
 import { ProfileDashboardLink } from "./ProfileDashboardLink";
 import { Relations } from "./Relations";
 import { ResourceCapacity } from "./ResourceCapacity";
+import { ResourceFindings } from "./ResourceFindings";
 import { ResourceLinks } from "./ResourceLinks";
 import { ResourceLogs } from "./ResourceLogs";
 import "../../styles/details.css";
@@ -161,6 +162,11 @@ function NotFound() {
   );
 }
 
+function detailsTitle({ check }: ResourceData): string {
+  if ("source" in check) return "Details";
+  return "path" in check ? "Path" : "Server";
+}
+
 function Details({ resource }: { resource: ResourceData }) {
   const { resource_id: id, name, namespace, region, cluster_id, labels, description } = resource;
   const pairs = Object.entries({
@@ -224,11 +230,10 @@ function Details({ resource }: { resource: ResourceData }) {
         </Card>
       )}
       <ActionsCard targets={[id]} filter={{ resource: id }} />
-      {!("log" in resource.check) && (
-        <CheckDetails query={checkDetails} title={"path" in resource.check ? "Path" : "Server"} />
-      )}
+      {!("log" in resource.check) && <CheckDetails query={checkDetails} title={detailsTitle(resource)} />}
       {"ports" in resource.check && <OpenPorts resource={resource} />}
       {resource.resource_type === "NETWORK_DEVICE" && "source" in resource.check && <Ports device={id} name={name} />}
+      <ResourceFindings id={id} />
       <Relations resource={resource} />
       <ResourceCapacity id={id} />
       <ImpactCard id={id} />

@@ -25,7 +25,7 @@ const FEED: &str = "clusters";
 #[derive(Debug, Default)]
 pub(crate) struct ControlPlane {
     /// The version of the API server.
-    version: Box<str>,
+    pub(crate) version: Box<str>,
     /// Failing `/readyz` checks of the API server.
     failing_checks: Vec<Box<str>>,
     /// Components with a stale leader lease, and the time of its last renewal.
@@ -46,6 +46,8 @@ impl ClusterState {
         if self.watches.is_synced("pods") {
             changed.extend(self.counts.publish());
         }
+        changed.extend(self.update_namespace_usage());
+        self.interner.remove_unused();
         let pods = self.watches.is_synced("pods").then(|| kinds::count_of(self, "pods"));
         let previous = self.control.take().unwrap_or_default();
         let version = if found.version.is_empty() { previous.version } else { found.version };

@@ -18,7 +18,7 @@ const MAX_OBJECTS: usize = 4_000;
 /// Maximum number of messages per object.
 const MAX_MESSAGES: usize = 3;
 /// Events expire after this time, as they do in the cluster.
-const MAX_AGE: Millis = hours(1);
+pub(super) const MAX_AGE: Millis = hours(1);
 /// A message that recurs within this time is still current and is not replaced.
 const HOLD_TIME: Millis = minutes(10);
 
@@ -48,7 +48,8 @@ impl Explanations {
     /// Records an Event. Returns its object if that has a new message.
     pub(crate) fn record(&mut self, event: &Event, now: WallTime) -> Option<Name> {
         let at = event.at().map_or(now, |at| at.min(now));
-        if now.since(at) >= MAX_AGE {
+        // `BackOff` is the most frequent reason, and only repeats the pod's status.
+        if now.since(at) >= MAX_AGE || &*event.reason == "BackOff" {
             return None;
         }
         let name = event.object();

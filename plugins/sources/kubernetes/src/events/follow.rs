@@ -20,8 +20,8 @@ use crate::{
     watch::{Page, WatchContext, built},
 };
 
-/// Selects warnings, except `BackOff`: those are the most frequent and only repeat the pod's status.
-const FIELD_SELECTOR: &str = "type!=Normal,reason!=BackOff";
+/// Selects warnings.
+const FIELD_SELECTOR: &str = "type!=Normal";
 /// Page size, page limit and time limit of the initial list.
 const PAGE_SIZE: u32 = 500;
 const MAX_PAGES: usize = 20;
@@ -102,8 +102,12 @@ impl EventWatch<'_> {
         while let Ok(event) = timeout_at(end, events.try_next()).await {
             let Some(event) = event? else { break };
             self.version = Some(match event {
-                WatchEvent::Added(event) | WatchEvent::Modified(event) => {
-                    self.record(&event);
+                WatchEvent::Added(event) => {
+                    self.record(&event, event.count());
+                    event.version
+                }
+                WatchEvent::Modified(event) => {
+                    self.record(&event, 1);
                     event.version
                 }
                 WatchEvent::Deleted(event) => event.version,
@@ -126,7 +130,8 @@ impl EventWatch<'_> {
             let request = built(Request::new(self.path()).list(&params))?;
             let page: Page<Event> =
                 Page::fetch(session, request, REQUEST_TIMEOUT / speedup).await?;
-            page.items.iter().for_each(|event| self.record(event));
+            // An earlier run may have counted these.
+            page.items.iter().for_each(|event| self.record(event, 0));
             read += 1;
             let rest = page.metadata.continue_token;
             if rest.is_empty() || read >= MAX_PAGES || Instant::now() >= until {
@@ -140,12 +145,13 @@ impl EventWatch<'_> {
         Event::API_RESOURCE.path(self.namespace)
     }
 
-    fn record(&self, event: &Object<Event>) {
+    fn record(&self, event: &Object<Event>, occurrences: u64) {
         if event.unreadable.is_some() {
             return;
         }
         let mut world = self.round.cluster.state.write();
         let now = world.now();
+        world.warnings.record(event, occurrences, now);
         let changed = world.explanations.record(event, now);
         drop(world);
         self.round.cluster.notify(self.round.listener, &changed);

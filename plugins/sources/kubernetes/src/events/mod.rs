@@ -1,15 +1,20 @@
-//! Kubernetes Events, used to add detail to health reasons.
+//! Kubernetes Events, which add detail to health reasons, and are listed and counted.
 //!
 //! Invariant: Events never determine health. They may be missing, late or old, and a source without access to them
 //! works as usual.
 
 mod explanations;
 mod follow;
+mod warnings;
 
 use model::{ResourceType, WallTime};
 use serde::Deserialize;
 
-pub(crate) use self::{explanations::Explanations, follow::follow};
+pub(crate) use self::{
+    explanations::Explanations,
+    follow::follow,
+    warnings::{Warnings, write_counters},
+};
 use crate::{ApiResource, ClusterState, Kind, Name, Scope};
 
 /// The fields of an Event that are used.
@@ -23,6 +28,7 @@ pub(crate) struct Event {
     event_time: Option<WallTime>,
     #[serde(deserialize_with = "crate::times::timestamp")]
     last_timestamp: Option<WallTime>,
+    count: i32,
     series: Option<Series>,
 }
 
@@ -38,6 +44,7 @@ struct Involved {
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 struct Series {
+    count: i32,
     #[serde(deserialize_with = "crate::times::timestamp")]
     last_observed_time: Option<WallTime>,
 }
@@ -58,6 +65,12 @@ impl Event {
     fn object(&self) -> Name {
         let Involved { kind, namespace, name } = &self.involved_object;
         Name::from_reference(kind, namespace.as_deref().filter(|name| !name.is_empty()), name)
+    }
+
+    /// Returns how often the Event has occurred.
+    fn count(&self) -> u64 {
+        let count = self.series.as_ref().map_or(self.count, |series| series.count);
+        count.max(1).unsigned_abs().into()
     }
 
     /// Returns when the Event last occurred.

@@ -1,11 +1,14 @@
 //! Namespaces.
 
+mod usage;
+
 use model::{
     Millis, ResourceType, WallTime,
     observation::{Fault, SourceObservation},
 };
 use serde::Deserialize;
 
+pub(crate) use self::usage::NamespaceUsage;
 use crate::{
     ApiResource, ClusterState, Evaluation, Kind, Object, Scope,
     conditions::Conditions,
@@ -69,7 +72,15 @@ impl Kind for Namespace {
         let notes =
             [Some(note), quotas::exhausted(&namespace.name, cluster_state)].into_iter().flatten();
         let note = notes.filter(|note| !note.is_empty()).collect::<Vec<_>>().join("; ");
-        (faults.fold(SourceObservation::healthy(note), SourceObservation::with), recheck_after)
+        let mut observation =
+            faults.fold(SourceObservation::healthy(note), SourceObservation::with);
+        if let Some(usage) = cluster_state.namespace_usage.get(&namespace.name) {
+            usage.add_to_metrics(&mut observation.metrics);
+        }
+        if let Some(percent) = quotas::highest_usage(&namespace.name, cluster_state) {
+            observation.metrics.set("quota_usage_percent", percent);
+        }
+        (observation, recheck_after)
     }
 }
 

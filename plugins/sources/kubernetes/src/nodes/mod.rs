@@ -40,7 +40,7 @@ pub(crate) struct Spec {
     pub(crate) taints: Box<[Taint]>,
     /// The cloud provider's id of the instance.
     #[serde(rename = "providerID")]
-    provider_id: Box<str>,
+    pub(crate) provider_id: Box<str>,
 }
 
 #[derive(Debug, Clone, Default, Deserialize)]
@@ -83,6 +83,10 @@ impl Kind for Node {
     const TYPE: Option<ResourceType> = Some(ResourceType::KubernetesNode);
 
     const HAS_USAGE_METRICS: bool = true;
+
+    fn retains_annotation(annotation: &str) -> bool {
+        annotation == crate::cost::GKE_INSTANCE_ID
+    }
 
     fn provider_id(node: &Object<Self>) -> Option<String> {
         let id = &node.spec.provider_id;

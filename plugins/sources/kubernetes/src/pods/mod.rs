@@ -2,14 +2,16 @@
 //!
 //! A pod is at most WARNING: its workload determines whether the service is affected.
 
+mod common;
 mod container;
 mod container_rules;
 mod rules;
+mod security;
 #[cfg(test)]
 mod tests;
 mod wire;
 
-use std::{net::IpAddr, time::Duration};
+use std::{net::IpAddr, sync::Arc, time::Duration};
 
 use model::{
     Millis, ResourceType, Revision, WallTime,
@@ -19,7 +21,14 @@ use model::{
 };
 use serde::Deserialize;
 
-use self::container::{Container, Role};
+use self::{
+    common::Common,
+    container::{Container, Role},
+};
+pub(crate) use self::{
+    common::{Image, Interner},
+    security::{Level, Violation},
+};
 use crate::{
     ApiResource, ClusterState, Evaluation, Kind, Name, Object, Scope,
     cluster::Counted,
@@ -49,6 +58,7 @@ pub(crate) struct Pod {
     ip: Option<IpAddr>,
     /// True unless `restartPolicy` is `Always`.
     pub(crate) runs_to_completion: bool,
+    pub(crate) common: Arc<Common>,
     claims: Box<[Claim]>,
     containers: Box<[Container]>,
     /// The first readiness gate that is not satisfied, if any.
@@ -103,6 +113,14 @@ impl Kind for Pod {
     /// A pod that has ended still shows its address, which another may have now.
     fn runtime(&self) -> Option<Box<Runtime>> {
         self.ip.filter(|_| self.phase == Phase::Running).map(Runtime::at)
+    }
+
+    fn retains_annotation(annotation: &str) -> bool {
+        annotation.starts_with(security::APPARMOR_ANNOTATION)
+    }
+
+    fn intern(&mut self, interner: &mut Interner) {
+        interner.intern(&mut self.common);
     }
 
     fn capacity(pod: &Object<Self>) -> Amount {

@@ -1,12 +1,16 @@
 //! Wire format of a Pod, and its conversion to the cached form.
 
+use std::sync::Arc;
+
 use model::{Millis, WallTime, outcome::sanitize};
-use serde::Deserialize;
+use serde::{Deserialize, de::IgnoredAny};
 use serde_json::Value;
 
 use super::{
     Claim, Phase, Pod,
+    common::{Common, Image},
     container::{CRASH_LOOP_RESTARTS, Container, Role, State, Termination, Wait},
+    security::{self, Handler, Lifecycle, Named, Port, SecurityContext},
 };
 use crate::{
     conditions::{Condition, ConditionStatus, Conditions},
@@ -30,7 +34,7 @@ pub(super) struct WirePod {
 
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-struct Spec {
+pub(super) struct Spec {
     node_name: Option<Box<str>>,
     restart_policy: Box<str>,
     affinity: Value,
@@ -39,18 +43,58 @@ struct Spec {
     #[serde(deserialize_with = "nullable")]
     init_containers: Vec<ContainerSpec>,
     #[serde(deserialize_with = "nullable")]
-    volumes: Vec<Volume>,
+    pub(super) volumes: Vec<Volume>,
     #[serde(deserialize_with = "nullable")]
     readiness_gates: Vec<ReadinessGate>,
+    ephemeral_containers: Vec<ContainerSpec>,
+    resources: Resources,
+    overhead: Amount,
+    pub(super) security_context: SecurityContext,
+    pub(super) os: Named,
+    pub(super) host_network: bool,
+    #[serde(rename = "hostPID")]
+    pub(super) host_pid: bool,
+    #[serde(rename = "hostIPC")]
+    pub(super) host_ipc: bool,
+    pub(super) host_users: Option<bool>,
+}
+
+impl Spec {
+    pub(super) fn all_containers(&self) -> impl Iterator<Item = &ContainerSpec> {
+        self.init_containers.iter().chain(&self.containers).chain(&self.ephemeral_containers)
+    }
+
+    /// Init containers run one at a time, beside the sidecars before them. Requests of the pod itself take precedence.
+    fn requests(&self) -> Amount {
+        let mut running = Amount::default();
+        let mut peak = Amount::default();
+        for container in &self.init_containers {
+            let needed = running.plus(container.resources.requests);
+            peak = peak.combine(needed, u64::max);
+            if role(container) == Role::Sidecar {
+                running = needed;
+            }
+        }
+        let running =
+            self.containers.iter().fold(running, |sum, one| sum.plus(one.resources.requests));
+        let of_containers = peak.combine(running, u64::max);
+        self.resources.requests.combine(of_containers, |own, _| own).plus(self.overhead)
+    }
 }
 
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-struct ContainerSpec {
-    name: Box<str>,
+pub(super) struct ContainerSpec {
+    pub(super) name: Box<str>,
     image: Box<str>,
     restart_policy: Option<Box<str>>,
     resources: Resources,
+    pub(super) security_context: SecurityContext,
+    pub(super) ports: Vec<Port>,
+    pub(super) liveness_probe: Handler,
+    pub(super) readiness_probe: Handler,
+    pub(super) startup_probe: Handler,
+    pub(super) lifecycle: Lifecycle,
 }
 
 #[derive(Default, Deserialize)]
@@ -58,14 +102,36 @@ struct ContainerSpec {
 struct Resources {
     #[serde(deserialize_with = "nullable")]
     limits: Amount,
+    #[serde(deserialize_with = "nullable")]
+    requests: Amount,
 }
 
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-struct Volume {
-    name: Box<str>,
+pub(super) struct Volume {
+    pub(super) name: Box<str>,
     persistent_volume_claim: Option<ClaimSource>,
-    ephemeral: Option<serde::de::IgnoredAny>,
+    ephemeral: Option<IgnoredAny>,
+    pub(super) host_path: Option<HostPath>,
+    /// A volume has exactly one type.
+    #[serde(alias = "configMap", alias = "csi", alias = "downwardAPI", alias = "emptyDir")]
+    #[serde(alias = "image", alias = "projected", alias = "secret")]
+    other_unrestricted: Option<IgnoredAny>,
+}
+
+impl Volume {
+    /// Returns true if the level `restricted` allows the volume.
+    pub(super) fn has_unrestricted_type(&self) -> bool {
+        self.persistent_volume_claim.is_some()
+            || self.ephemeral.is_some()
+            || self.other_unrestricted.is_some()
+    }
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(super) struct HostPath {
+    pub(super) path: Box<str>,
 }
 
 #[derive(Deserialize)]
@@ -99,6 +165,8 @@ struct Status {
 #[serde(default, rename_all = "camelCase")]
 struct ContainerStatus {
     name: Box<str>,
+    #[serde(rename = "imageID")]
+    image_id: Box<str>,
     ready: bool,
     restart_count: u32,
     state: States,
@@ -142,6 +210,7 @@ struct Terminated {
 
 impl From<WirePod> for Pod {
     fn from(WirePod { spec, mut status }: WirePod) -> Self {
+        let common = Arc::new(common(&spec, &status));
         let mut gates =
             spec.readiness_gates.into_iter().map(|readiness_gate| readiness_gate.condition_type);
         let readiness_gate =
@@ -158,6 +227,7 @@ impl From<WirePod> for Pod {
         Self {
             node: spec.node_name.filter(|node| !node.is_empty()),
             target: target(&spec.affinity),
+            common,
             claims: spec.volumes.into_iter().filter_map(claim).collect(),
             containers: containers.collect(),
             runs_to_completion: matches!(&*spec.restart_policy, "Never" | "OnFailure"),
@@ -168,6 +238,23 @@ impl From<WirePod> for Pod {
             end: failure_reason(&status),
             conditions: status.conditions.only(is_relevant),
         }
+    }
+}
+
+fn common(spec: &Spec, status: &Status) -> Common {
+    let image = |container: &ContainerSpec| {
+        let mut statuses = status.container_statuses.iter().chain(&status.init_container_statuses);
+        let own = statuses.find(|status| status.name == container.name);
+        // `REPOSITORY@sha256:…`, or the id of an image that was not pulled from a registry.
+        let digest = own.and_then(|own| own.image_id.rsplit(['@', '/']).next());
+        let digest = digest.filter(|digest| digest.starts_with("sha256:"));
+        Image { name: container.image.clone(), digest: digest.map(Into::into) }
+    };
+    Common {
+        violations: security::violations(spec),
+        images: spec.init_containers.iter().chain(&spec.containers).map(image).collect(),
+        uses_host_network: spec.host_network,
+        requests: spec.requests(),
     }
 }
 

@@ -1,12 +1,13 @@
 //! ResourceQuotas. An exhausted quota is often intentional, so it only appears in its namespace's message. It is a
 //! fault for a workload that cannot create pods because of it.
 
-use model::{Pairs, ResourceType, WallTime, observation::Fault};
+use kit::source::FeedState;
+use model::{Pairs, ResourceType, WallTime, details::Table, observation::Fault};
 use serde::Deserialize;
 
 use crate::{
     ApiResource, ClusterState, Kind, Name, Object, Scope, conditions::Conditions,
-    namespaces::Namespace, object::nullable, times::minutes,
+    namespaces::Namespace, object::nullable, times::minutes, usage::quantity,
 };
 
 /// Prefixes of the API server's quota errors: the quota is exhausted, or it requires limits that the pod does not set.
@@ -14,20 +15,13 @@ const QUOTA_ERROR_PREFIXES: [&str; 2] = ["exceeded quota: ", "failed quota: "];
 
 /// The fields of a ResourceQuota that are used.
 #[derive(Debug, Clone, Default, Deserialize)]
-#[serde(from = "WireQuota")]
-pub(crate) struct Quota {
-    /// The exhausted resources, such as `pods=10`.
-    used_up: Box<[Box<str>]>,
-}
-
-#[derive(Default, Deserialize)]
 #[serde(default)]
-struct WireQuota {
+pub(crate) struct Quota {
     #[serde(deserialize_with = "nullable")]
     status: Amounts,
 }
 
-#[derive(Default, Deserialize)]
+#[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default)]
 struct Amounts {
     #[serde(deserialize_with = "nullable")]
@@ -36,14 +30,19 @@ struct Amounts {
     used: Pairs<Box<str>>,
 }
 
-impl From<WireQuota> for Quota {
-    fn from(WireQuota { status: Amounts { hard, used } }: WireQuota) -> Self {
-        let used_up = hard.iter().filter_map(|(name, limit)| {
-            // A limit of 0 forbids the resource; it does not count as exhausted.
-            let is_used_up = &**limit != "0" && used.get(name) == Some(limit);
-            is_used_up.then(|| format!("{name}={limit}").into())
-        });
-        Self { used_up: used_up.collect() }
+impl Quota {
+    /// Returns the exhausted resources, such as `pods=10`.
+    fn used_up(&self) -> Vec<String> {
+        let Amounts { hard, used } = &self.status;
+        // A limit of 0 forbids the resource; it does not count as exhausted.
+        let used_up =
+            hard.iter().filter(|&(name, limit)| &**limit != "0" && used.get(name) == Some(limit));
+        used_up.map(|(name, limit)| format!("{name}={limit}")).collect()
+    }
+
+    fn percent_used(&self, resource: &str) -> Option<f64> {
+        let limit = quantity(self.status.hard.get(resource)?).filter(|limit| *limit > 0.0)?;
+        Some((quantity(self.status.used.get(resource)?)? / limit * 1e4).round() / 100.0)
     }
 }
 
@@ -66,11 +65,47 @@ impl Kind for Quota {
 /// Describes the exhausted quotas of a namespace, for its status message.
 pub(crate) fn exhausted(namespace: &Name, cluster_state: &ClusterState) -> Option<String> {
     let quotas =
-        cluster_state.referring::<Quota>(namespace).filter(|quota| !quota.used_up.is_empty());
+        cluster_state.referring::<Quota>(namespace).filter(|quota| !quota.used_up().is_empty());
     let messages = quotas.map(|quota| {
-        format!("quota {} is exhausted: {}", quota.name.short(), quota.used_up.join(", "))
+        format!("quota {} is exhausted: {}", quota.name.short(), quota.used_up().join(", "))
     });
     messages.reduce(|all, one| format!("{all}; {one}"))
+}
+
+/// Returns the percentage of the limit that a namespace is closest to.
+pub(crate) fn highest_usage(namespace: &Name, cluster_state: &ClusterState) -> Option<f64> {
+    let all = current(namespace, cluster_state).flat_map(|quota| {
+        quota.status.hard.iter().filter_map(|(resource, _)| quota.percent_used(resource))
+    });
+    all.reduce(f64::max)
+}
+
+/// Lists the limits of a namespace.
+pub(crate) fn table(namespace: &Name, cluster_state: &ClusterState) -> Table {
+    let columns = [("quota", ""), ("resource", ""), ("used", ""), ("limit", ""), ("usage", "%")];
+    let mut table = Table::new("quotas", "Quotas", &columns);
+    for quota in current(namespace, cluster_state) {
+        for (resource, limit) in quota.status.hard.iter() {
+            let used = quota.status.used.get(resource).map(|used| &**used);
+            table.push([
+                quota.name.short().into(),
+                resource.into(),
+                used.into(),
+                (&**limit).into(),
+                quota.percent_used(resource).into(),
+            ]);
+        }
+    }
+    table
+}
+
+fn current<'a>(
+    namespace: &'a Name,
+    cluster_state: &'a ClusterState,
+) -> impl Iterator<Item = &'a Object<Quota>> {
+    let has_failed =
+        matches!(cluster_state.watches.of(Quota::API_RESOURCE.plural), FeedState::Failed(_));
+    cluster_state.referring::<Quota>(namespace).filter(move |_| !has_failed)
 }
 
 /// A quota prevents the workload with these conditions from creating pods.

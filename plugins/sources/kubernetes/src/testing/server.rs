@@ -16,10 +16,10 @@ use tokio::{
     time::{Instant, timeout},
 };
 
-use crate::{access::Access, probe::check_source, source::Cluster};
+use crate::{access::Access, findings::Reporter, probe::check_source, source::Cluster};
 
 /// Timeout for waiting; long enough for a busy machine.
-const WAIT_TIMEOUT: Duration = Duration::from_secs(30);
+pub(crate) const WAIT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The mock response to one request.
 pub(crate) enum MockResponse {
@@ -79,10 +79,20 @@ impl MockCluster {
         access: impl FnOnce(String) -> Access,
         response: impl Fn(&str) -> MockResponse + Send + Sync + 'static,
     ) -> Self {
+        Self::reporting(access, None, response).await
+    }
+
+    /// Like [`Self::by`], with a destination for findings.
+    pub(crate) async fn reporting(
+        access: impl FnOnce(String) -> Access,
+        findings: Option<Reporter>,
+        response: impl Fn(&str) -> MockResponse + Send + Sync + 'static,
+    ) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a loopback port is free");
         let access =
             access(format!("http://{}", listener.local_addr().expect("the listener is bound")));
-        let cluster = Cluster { speedup: 20, ..Cluster::new("prod", access, Default::default()) };
+        let cluster =
+            Cluster { speedup: 20, findings, ..Cluster::new("prod", access, Default::default()) };
         let (cluster, change_signal) = (Arc::new(cluster), Arc::new(ChangeSignal::default()));
         let mut parts = JoinSet::new();
         parts.spawn(serve(listener, Arc::new(response)));

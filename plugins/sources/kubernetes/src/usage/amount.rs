@@ -14,7 +14,7 @@ const MIN_FAR_NANOCORES: u64 = 50_000_000;
 const MIN_FAR_BYTES: u64 = 8 << 20;
 
 /// Amounts of CPU and memory; `None` if unknown or unlimited.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Deserialize)]
 #[serde(default)]
 pub(crate) struct Amount {
     #[serde(rename = "cpu", deserialize_with = "nanocores")]
@@ -24,6 +24,19 @@ pub(crate) struct Amount {
 }
 
 impl Amount {
+    /// Adds the values that are known.
+    pub(crate) fn plus(self, other: Self) -> Self {
+        self.combine(other, u64::saturating_add)
+    }
+
+    /// Combines the values that both have, and keeps those that only one has.
+    pub(crate) fn combine(self, other: Self, with: fn(u64, u64) -> u64) -> Self {
+        Self {
+            nanocores: self.nanocores.into_iter().chain(other.nanocores).reduce(with),
+            bytes: self.bytes.into_iter().chain(other.bytes).reduce(with),
+        }
+    }
+
     /// Returns true if the usage has appeared, disappeared or moved by a tenth of the limit, or else of itself.
     pub(crate) fn is_far_from(self, previous: Self, limit: Self) -> bool {
         let is_far = |now: Option<u64>,

@@ -8,7 +8,9 @@ use serde_json::Value;
 use tracing::{debug, warn};
 
 use super::WatchContext;
-use crate::{ApiResource, Kind, Name, Object, kinds::WatchedKind, tolerant};
+use crate::{
+    ApiResource, Kind, Name, Object, kind::DEFAULT_PAGE_SIZE, kinds::WatchedKind, tolerant,
+};
 
 /// An object as a cache receives it.
 pub(crate) trait Item: DeserializeOwned + Send {
@@ -21,6 +23,8 @@ pub(crate) trait Item: DeserializeOwned + Send {
 /// Receives the objects of one kind. `namespace` identifies a watch; it is `None` if one watch covers all objects.
 pub(crate) trait Cache: Copy + Send + Sync {
     type Item: Item;
+
+    const PAGE_SIZE: u32 = DEFAULT_PAGE_SIZE;
 
     fn api_resource(&self) -> ApiResource;
 
@@ -35,6 +39,11 @@ pub(crate) trait Cache: Copy + Send + Sync {
     fn names(&self) -> Vec<Name>;
 
     fn set_status(&self, namespace: Option<&str>, status: FeedState);
+
+    /// Called before the first list of a watch.
+    fn register(&self, namespace: Option<&str>) {
+        self.interrupt(namespace);
+    }
 
     /// Called whenever a watch is not receiving changes, which is long before it counts as failed.
     fn interrupt(&self, namespace: Option<&str>) {
@@ -99,6 +108,10 @@ impl<K: WatchedKind> Cache for StateCache<'_, K> {
 
     fn names(&self) -> Vec<Name> {
         self.0.cluster.state.read().all::<K>().map(|object| object.name.clone()).collect()
+    }
+
+    fn register(&self, namespace: Option<&str>) {
+        self.0.cluster.state.write().watches.interrupt(K::API_RESOURCE.plural, namespace);
     }
 
     fn set_status(&self, namespace: Option<&str>, status: FeedState) {

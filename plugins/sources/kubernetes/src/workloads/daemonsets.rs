@@ -69,6 +69,10 @@ impl Kind for DaemonSet {
         self.spec.template.runtime.clone()
     }
 
+    fn template_pod(&self) -> Option<&Object<Pod>> {
+        self.spec.template.pod.as_deref()
+    }
+
     fn pod_template(set: &Object<Self>) -> Option<PodTemplate<'_>> {
         set.spec.template.pods(set.status.desired_number_scheduled)
     }

@@ -11,6 +11,7 @@ use super::{
 use crate::{
     ApiResource, ClusterState, Evaluation, Kind, Name, Object, Scope,
     conditions::{Condition, ConditionStatus, Conditions},
+    pods::Pod,
     quotas,
     selection::PodTemplate,
 };
@@ -96,6 +97,10 @@ impl Kind for Deployment {
 
     fn runtime(&self) -> Option<Box<Runtime>> {
         self.spec.template.runtime.clone()
+    }
+
+    fn template_pod(&self) -> Option<&Object<Pod>> {
+        self.spec.template.pod.as_deref()
     }
 
     fn pod_template(deployment: &Object<Self>) -> Option<PodTemplate<'_>> {

@@ -23,6 +23,7 @@ pub(crate) use self::{
     daemonsets::DaemonSet,
     deployments::Deployment,
     jobs::{Job, cron_job_of},
+    placement::Requirement,
     pods::reporting_workload,
     rollup::Rollup,
     statefulsets::StatefulSet,

@@ -64,7 +64,7 @@ struct Term {
 
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default)]
-struct Requirement {
+pub(crate) struct Requirement {
     key: Box<str>,
     operator: Box<str>,
     values: Box<[Box<str>]>,
@@ -94,7 +94,7 @@ impl Placement {
 
 impl Term {
     fn matches(&self, node: &Object<Node>) -> bool {
-        let by_label = |it: &Requirement| it.matches(node.labels.get(&it.key).map(|own| &**own));
+        let by_label = |it: &Requirement| it.matches_labels(&node.labels);
         let is_empty = self.match_expressions.is_empty() && self.match_fields.is_empty();
         !is_empty
             && self.match_expressions.iter().all(by_label)
@@ -103,6 +103,10 @@ impl Term {
 }
 
 impl Requirement {
+    pub(crate) fn matches_labels(&self, labels: &Labels) -> bool {
+        self.matches(labels.get(&self.key).map(|value| &**value))
+    }
+
     fn matches(&self, own: Option<&str>) -> bool {
         let is_listed = self.values.iter().any(|value| Some(&**value) == own);
         let number = |text: &str| text.parse::<i64>().ok();

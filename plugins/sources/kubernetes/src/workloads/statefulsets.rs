@@ -10,6 +10,7 @@ use super::{
 };
 use crate::{
     ApiResource, ClusterState, Evaluation, Kind, Name, Object, Scope,
+    pods::Pod,
     selection::PodTemplate,
     times::{elapsed_since, minutes},
 };
@@ -88,6 +89,10 @@ impl Kind for StatefulSet {
 
     fn runtime(&self) -> Option<Box<Runtime>> {
         self.spec.template.runtime.clone()
+    }
+
+    fn template_pod(&self) -> Option<&Object<Pod>> {
+        self.spec.template.pod.as_deref()
     }
 
     fn pod_template(set: &Object<Self>) -> Option<PodTemplate<'_>> {

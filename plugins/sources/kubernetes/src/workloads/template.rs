@@ -8,7 +8,7 @@ use serde::{
 use serde_json::Value;
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::selection::PodTemplate;
+use crate::{Object, pods::Pod, selection::PodTemplate};
 
 /// The fields of a pod template that are used. `Spec` has those of its `spec`.
 #[derive(Debug, Clone, Default)]
@@ -17,6 +17,8 @@ pub(super) struct Template<Spec = IgnoredAny> {
     pub(super) spec: Spec,
     /// `None` if the workload has no readable template.
     pub(super) runtime: Option<Box<Runtime>>,
+    /// Stands for the workload in findings while it has no pods.
+    pub(super) pod: Option<Box<Object<Pod>>>,
 }
 
 impl<Spec> Template<Spec> {
@@ -34,6 +36,7 @@ impl<'de, Spec: DeserializeOwned + Default> Deserialize<'de> for Template<Spec> 
         Ok(Self {
             labels: labels.map_err(D::Error::custom)?.unwrap_or_default(),
             spec: spec.map_err(D::Error::custom)?.unwrap_or_default(),
+            pod: Box::deserialize(&template).ok(),
             runtime: runtime(template).map(Box::new),
         })
     }

@@ -8,9 +8,9 @@ use model::{ResourceType, WallTime};
 use serde::{Deserialize, de::IgnoredAny};
 
 pub(crate) use self::due::next_run;
-use super::{Faults, Workload};
+use super::{Faults, Workload, template::Template};
 use crate::{
-    ApiResource, ClusterState, Evaluation, Kind, Name, Object, Scope, object::nullable,
+    ApiResource, ClusterState, Evaluation, Kind, Name, Object, Scope, object::nullable, pods::Pod,
     times::format_time,
 };
 
@@ -42,6 +42,7 @@ struct JobTemplate {
 #[serde(default, rename_all = "camelCase")]
 struct JobSpec {
     ttl_seconds_after_finished: Option<i32>,
+    template: Template,
 }
 
 /// The concurrency policy.
@@ -77,6 +78,10 @@ impl Kind for CronJob {
     };
     const PREFIX: &'static str = "cronjob";
     const TYPE: Option<ResourceType> = Some(ResourceType::Workload);
+
+    fn template_pod(&self) -> Option<&Object<Pod>> {
+        self.spec.job_template.spec.template.pod.as_deref()
+    }
 
     fn references(cron: &Object<Self>) -> Vec<Name> {
         super::namespace(cron).into_iter().collect()
