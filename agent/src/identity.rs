@@ -54,7 +54,16 @@ impl Credentials {
     pub(crate) fn hello(&self, token: Option<&Secret>, instance: u64) -> Hello {
         let (name, secret, token) = (self.name.clone(), self.secret.clone(), token.cloned());
         let version = env!("CARGO_PKG_VERSION").to_owned();
-        Hello { protocol: VERSION, version, name, secret, token, instance, can_scrape: true }
+        Hello {
+            protocol: VERSION,
+            version,
+            name,
+            secret,
+            token,
+            instance,
+            can_scrape: true,
+            can_assess: true,
+        }
     }
 }
 

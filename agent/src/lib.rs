@@ -14,6 +14,7 @@ mod connection;
 mod data_dir;
 mod diagnoses;
 mod error;
+mod findings;
 mod identity;
 mod kinds;
 mod outbox;

@@ -13,6 +13,7 @@ use crate::{
     actions::Actions,
     check::{Context, MAX_CONCURRENT_CHECKS},
     diagnoses::Diagnoses,
+    findings::Assessments,
     kinds::{CHECKS, KINDS},
     recorder::Recorder,
     series::OutboxStore,
@@ -26,6 +27,7 @@ pub(crate) struct Loader {
     pub(crate) store: OutboxStore,
     pub(crate) recorder: Arc<Recorder>,
     pub(crate) diagnoses: Arc<Diagnoses>,
+    pub(crate) assessments: Arc<Assessments>,
     pub(crate) logs: Arc<Logs>,
     /// The digest of the settings in effect.
     pub(crate) digest: String,
@@ -41,6 +43,7 @@ impl Loader {
             kinds: KINDS,
             series: Some(Arc::new(self.store.clone())),
             diagnoses: Some(diagnoses.clone()),
+            findings: Some(self.assessments.clone()),
         };
         let context = ActionContext { client: Arc::clone(&shared.client) };
         self.logs.configure(settings.allow.logs.clone(), OwnChecks::default());

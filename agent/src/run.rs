@@ -116,6 +116,7 @@ fn start(
         store: OutboxStore { clock: clock.clone(), outbox: outbox.clone() },
         recorder: Arc::clone(&recorder),
         diagnoses: Arc::new(Diagnoses::restore(&cache.get())),
+        assessments: Arc::default(),
         logs: logs::Logs::open(&directory.join("logs")),
         digest: settings.digest.clone(),
     };
@@ -130,7 +131,8 @@ fn start(
     assignments.replace(&cache.get().assignments, false);
     let scraper = Arc::new(Scraper::new(Arc::clone(&assignments), loader.store.clone()));
     scraper.replace(&cache.get().scrapes);
-    Ok((Agent { clock, cache, outbox, recorder, assignments, scraper }, loader))
+    let assessments = Arc::clone(&loader.assessments);
+    Ok((Agent { clock, cache, outbox, recorder, assignments, assessments, scraper }, loader))
 }
 
 fn cannot_start(error: impl std::fmt::Display) -> Error {

@@ -19,6 +19,7 @@ use crate::{
     assignments::{Assignments, reassigned},
     cache::Cache,
     clock::Clock,
+    findings::Assessments,
     outbox::Outbox,
     recorder::Recorder,
     scrape::Scraper,
@@ -38,6 +39,7 @@ pub(crate) struct Agent {
     pub(crate) outbox: Outbox,
     pub(crate) recorder: Arc<Recorder>,
     pub(crate) assignments: Arc<Assignments>,
+    pub(crate) assessments: Arc<Assessments>,
     pub(crate) scraper: Arc<Scraper>,
 }
 
@@ -77,6 +79,7 @@ impl Agent {
     /// Records the results in doubt, and stores the offset of the system's clock, which may have been corrected.
     pub(crate) fn disconnected(&self) {
         self.recorder.disconnected();
+        self.assessments.take(false);
         self.cache.update(|cached| cached.clock = self.clock.reading());
     }
 
@@ -165,6 +168,7 @@ async fn read(
 fn respond(agent: &Agent, request: Request) -> impl Future<Output = Response> + use<> {
     let (assignments, outbox) = (Arc::clone(&agent.assignments), agent.outbox.clone());
     let clock = agent.clock.clone();
+    let assessments = Arc::clone(&agent.assessments);
     let scraper = Arc::clone(&agent.scraper);
     async move {
         let discovery = |source: &model::ResourceId| {
@@ -196,6 +200,9 @@ fn respond(agent: &Agent, request: Request) -> impl Future<Output = Response> + 
             Request::Scrape(http, request) => {
                 let page = Box::pin(scraper.fetch_once(&http, &request)).await;
                 page.map_or_else(Response::Error, Response::Page)
+            }
+            Request::Assessments { is_enabled } => {
+                Response::Assessments(assessments.take(is_enabled))
             }
             Request::Inherit(source, rows) => {
                 let inherited = discovery(&source).map(|found| found.inherit(&rows));

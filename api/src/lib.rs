@@ -25,6 +25,8 @@ mod dependencies;
 mod docs;
 mod error;
 mod events;
+mod evidence;
+mod findings;
 mod graphql;
 mod grpc;
 mod headers;

@@ -146,6 +146,11 @@ get!(get_profile, kind::PROFILES, "/api/v1/profiles/{name}", "getProfile");
 put!(put_profile, kind::PROFILES, "/api/v1/profiles/{name}", "putProfile");
 delete!(delete_profile, kind::PROFILES, "/api/v1/profiles/{name}", "deleteProfile");
 
+list!(list_exceptions, kind::EXCEPTIONS, "/api/v1/exceptions", "listExceptions");
+get!(get_exception, kind::EXCEPTIONS, "/api/v1/exceptions/{name}", "getException");
+put!(put_exception, kind::EXCEPTIONS, "/api/v1/exceptions/{name}", "putException");
+delete!(delete_exception, kind::EXCEPTIONS, "/api/v1/exceptions/{name}", "deleteException");
+
 get!(get_status_page, kind::STATUS_PAGES, "/api/v1/status-pages/{name}", "getStatusPage");
 put!(put_status_page, kind::STATUS_PAGES, "/api/v1/status-pages/{name}", "putStatusPage");
 delete!(delete_status_page, kind::STATUS_PAGES, "/api/v1/status-pages/{name}", "deleteStatusPage");
@@ -166,6 +171,8 @@ pub(crate) fn routes(routes: &mut Routes) {
     routes.add(Standard, GET_OBJECTS, routes!(get_objective));
     routes.add(Standard, GET_OBJECTS, routes!(list_profiles));
     routes.add(Standard, GET_OBJECTS, routes!(get_profile));
+    routes.add(Standard, GET_OBJECTS, routes!(list_exceptions));
+    routes.add(Standard, GET_OBJECTS, routes!(get_exception));
     routes.add(Standard, GET_OWN_SENSITIVE_OBJECTS, routes!(list_scrape_jobs));
     routes.add(Standard, GET_OWN_SENSITIVE_OBJECTS, routes!(get_scrape_job));
     routes.add(Standard, GET_OBJECTS, routes!(get_status_page));
@@ -183,6 +190,8 @@ pub(crate) fn routes(routes: &mut Routes) {
     add("DeleteObjective", routes!(delete_objective));
     add("PutProfile", routes!(put_profile));
     add("DeleteProfile", routes!(delete_profile));
+    add("PutException", routes!(put_exception));
+    add("DeleteException", routes!(delete_exception));
 
     add("PutScrapeJob", routes!(put_scrape_job));
     add("DeleteScrapeJob", routes!(delete_scrape_job));

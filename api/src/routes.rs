@@ -29,6 +29,8 @@ const FEATURES: &[fn(&mut Routes)] = &[
     crate::dependencies::routes,
     crate::docs::routes,
     crate::events::routes,
+    crate::findings::routes,
+    crate::evidence::routes,
     crate::graphql::routes,
     crate::health::routes,
     crate::incidents::routes,

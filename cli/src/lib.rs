@@ -27,6 +27,7 @@ pub mod describe;
 pub mod doctor;
 pub mod error;
 pub mod events;
+pub mod findings;
 mod follow;
 pub mod get;
 pub mod history;

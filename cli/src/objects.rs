@@ -28,7 +28,9 @@ use crate::{
 pub(crate) use apply::{ApplyArgs, run as apply};
 use edit::{CreateArgs, EditArgs};
 use export::ExportArgs;
-use kind::{DASHBOARD, OBJECTIVE, PROFILE, RECEIVER, SCHEDULE, SCRAPE_JOB, SECRET, STATUS_PAGE};
+use kind::{
+    DASHBOARD, EXCEPTION, OBJECTIVE, PROFILE, RECEIVER, SCHEDULE, SCRAPE_JOB, SECRET, STATUS_PAGE,
+};
 pub use kind::{Kind, MAINTENANCE_WINDOW, RESOURCE, RULE};
 
 /// The commands for each kind of object, which are flattened into the top level. The binary adds `rule`, which also has
@@ -50,6 +52,9 @@ pub enum ObjectsCommand {
     /// Manage the service profiles that turn metrics into health
     #[command(subcommand, alias = "profiles", mut_subcommands(|verb| PROFILE.with_examples(verb)))]
     Profile(profile::ProfileCommand),
+    /// Manage the exceptions that accept security findings
+    #[command(subcommand, alias = "exceptions", mut_subcommands(|verb| EXCEPTION.with_examples(verb)))]
+    Exception(Verb),
     /// Manage saved dashboards
     #[command(subcommand, alias = "dashboards", mut_subcommands(|verb| DASHBOARD.with_examples(verb)))]
     Dashboard(Verb),
@@ -107,6 +112,7 @@ pub async fn run(
         ObjectsCommand::Objective(verb) => run_verb(&OBJECTIVE, verb, client, output).await,
         ObjectsCommand::ScrapeJob(verb) => run_verb(&SCRAPE_JOB, verb, client, output).await,
         ObjectsCommand::Profile(command) => profile::run(command, client, output).await,
+        ObjectsCommand::Exception(verb) => run_verb(&EXCEPTION, verb, client, output).await,
         ObjectsCommand::Dashboard(verb) => run_verb(&DASHBOARD, verb, client, output).await,
         ObjectsCommand::StatusPage(command) => status_page::run(command, client, output).await,
         ObjectsCommand::Secret(command) => secret::run(command, client, output).await,

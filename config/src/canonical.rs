@@ -9,14 +9,16 @@ use sha2::{Digest, Sha256};
 use crate::{declared_id, declared_source_id};
 
 /// Keys for which an empty value equals none. That is not so for others, such as `auth: {}` or `group_by: []`.
-const COLLECTIONS: [&str; 23] = [
+const COLLECTIONS: [&str; 25] = [
     "actions",
     "alerts",
     "annotations",
     "dashboards",
     "defaults",
     "depends_on",
+    "exceptions",
     "external_labels",
+    "findings",
     "headers",
     "history",
     "inhibit_rules",

@@ -15,7 +15,7 @@ use super::{
 const MAPS: [&str; 2] = ["secrets", "templates"];
 
 /// The sections that contain lists of objects.
-const NESTED: [&str; 2] = ["alerts", "history"];
+const NESTED: [&str; 3] = ["alerts", "findings", "history"];
 
 /// Merges `extra` into `base`. A key that is set twice is reported with both locations.
 pub(crate) fn merge(base: &mut Tree, extra: Tree, sources: &Sources) -> Vec<ConfigProblem> {

@@ -178,6 +178,7 @@ async fn run_remote(
         Command::User(command) => user::run(&command, client, output).await,
         Command::Token(command) => token::run(&command, client, output).await,
         Command::Whoami => token::whoami(client, output).await,
+        Command::Finding(command) => cli::findings::run(command, client, output).await,
         Command::Change(command) => change::run(command, client, output).await,
         Command::Approval(command) => approval::run(&command, client, output).await,
         Command::Audit(command) => audit::run(&command, client, output).await,

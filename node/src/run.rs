@@ -30,6 +30,7 @@ use actors::{Actors, Settings};
 use analyzer::Analyzer;
 use api::{ApiState, Certificates, Hooks};
 use configuration::Active;
+use findings::Findings;
 use history::History;
 use hub::Hub;
 use kit::action::ActionContext;
@@ -278,7 +279,10 @@ async fn serve(
     let (hosts, status_pages, links) =
         (names::hosts(&config), api::StatusPages::default(), api::Links::default());
     let (reloaded_actions, configured_actions) = watch::channel(Arc::default());
+    let findings = Findings::new(shards, Arc::clone(&configuration.current().settings.findings));
+    findings.start(history, &draining);
     let subscriber = {
+        let findings = findings.clone();
         let (hosts, status_pages, links) = (hosts.clone(), status_pages.clone(), links.clone());
         let (pager, history, analyzer) = (pager.clone(), history.clone(), analyzer.clone());
         move |Active { settings, .. }: &Active| {
@@ -286,6 +290,7 @@ async fn serve(
             links.configure(&settings.links);
             status_pages.configure(&settings.status_pages);
             hosts.set_external_url(settings.alerts.explicit_external_url.as_ref());
+            findings.configure(Arc::clone(&settings.findings));
             pager.refresh();
             history.configure(settings.history.clone());
             analyzer.configure(settings.analysis.clone());
@@ -294,20 +299,30 @@ async fn serve(
     configuration.start(Box::new(subscriber), &draining);
     problems::watch(pager, &config, history, &configuration);
     signals.loaded();
-    let series = history.clone();
-    let diagnoses = Arc::new(diagnosis_store::LocalDiagnoses::new(shards));
-    let probes = wiring::probes(&config, Arc::clone(&client), Some((Arc::new(series), diagnoses)));
+    let stores = wiring::Stores {
+        series: Arc::new(history.clone()),
+        diagnoses: Arc::new(diagnosis_store::LocalDiagnoses::new(shards)),
+        findings: Arc::new(findings.clone()),
+    };
+    let probes = wiring::probes(&config, Arc::clone(&client), Some(&stores));
     let probes = logs.serve(probes, logs::Purpose::Health);
     // The concurrency limit for probes run on behalf of other nodes, in addition to those of this node's shards.
     let remote_probe_limit = (descriptors.probes / 4).max(16);
     history.register_calls();
-    let hub = Hub::start(shards, history, crate::kinds::KINDS, metrics.agents.clone());
+    let hub = Hub::start(
+        shards,
+        history,
+        Arc::clone(&stores.findings),
+        crate::kinds::KINDS,
+        metrics.agents.clone(),
+    );
     let configured = configuration.clone();
     hub.follow_defaults(move || configured.latest().settings.defaults.clone());
     let context = ActionContext { client: Arc::clone(&client) };
-    let actions = Actions::start(shards, pager, &hub, context, configured_actions);
+    let actions = Actions::start(shards, pager, &hub, analyzer, context, configured_actions);
     let probing = Probing::start(wiring::local_node(&config, &client), shards, &hub, pager);
-    let (extend_probe, _operator) = custom_resources::start(&config, &client, shards, history);
+    let (extend_probe, _operator) =
+        custom_resources::start(&config, &client, shards, history, &stores);
     let extend_probe =
         wiring::profiles(shards, history, &configuration).start(extend_probe, &draining);
     let settings = Settings {
@@ -333,8 +348,10 @@ async fn serve(
     let access = config.auth.as_ref().map(|auth| auth.access.clone());
     pager.set_incident_retention(access.as_ref().and_then(|access| access.personal_data_retention));
     let mut hooks = Hooks { hosts, tls, access, agents: Some(hub.clone()), ..hooks };
+    hooks.findings = Some(findings);
     hooks.actions = Some(actions.clone());
     hooks::add_probing(&mut hooks, &probing, probes_without_stores(logs::Purpose::Test));
+    tokio::spawn(reports::statement::record_requests(shards, hooks.cost.clone(), &draining));
     if let Some(calls) = config.auth.as_ref().and_then(|auth| auth.calls_per_second) {
         hooks.limits.calls_per_second = calls;
     }

@@ -1,6 +1,7 @@
 """Generators for values that schemathesis cannot derive from the schema: tokens that only the node can issue, and
 strings whose grammar is not a regular expression. /openapi.json refers to them by format name."""
 
+import base64
 import json
 import os
 import urllib.request
@@ -46,6 +47,10 @@ REQUIREMENTS = st.one_of(
 schemathesis.openapi.format("label-selector", st.lists(REQUIREMENTS, max_size=4).map(",".join))
 schemathesis.openapi.format("bellwether-cursor", st.just(CURSOR))
 schemathesis.openapi.format("bellwether-page", st.just(PAGE))
+FINDING = {"state": "fail", "severity": "high", "rule": "", "resource_id": "a", "subject": "", "part": "", "is_gap": False}
+FINDING_PAGE = base64.urlsafe_b64encode(json.dumps(FINDING).encode()).decode().rstrip("=")
+schemathesis.openapi.format("bellwether-finding-page", st.just(FINDING_PAGE))
+schemathesis.openapi.format("bellwether-rule", st.just("tls-weak-key"))
 schemathesis.openapi.format(
     "entity-tag",
     st.one_of(

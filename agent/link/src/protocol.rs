@@ -13,6 +13,7 @@ use endpoint::scrape::{AgentJob, AgentScrape, Page, PageRequest};
 use kit::{
     ProbeResult,
     action::{ActionError, Call, Step, StepOutput},
+    findings::Assessment,
     source::{Feed, ResourceLookup},
 };
 use model::{
@@ -97,6 +98,9 @@ pub struct Hello {
     /// False in version 0.3.0, which cannot decode the messages about scrapes.
     #[serde(default)]
     pub can_scrape: bool,
+    /// False in version 0.3.0, which cannot decode [`Request::Assessments`].
+    #[serde(default)]
+    pub can_assess: bool,
 }
 
 /// A random text that is never logged.
@@ -147,6 +151,11 @@ pub enum Request {
     Action(Box<ActionRequest>, WallTime),
     /// Fetches a page once, with the keys of [`AgentJob::http`], and returns [`Response::Page`].
     Scrape(serde_json::Value, PageRequest),
+    /// Returns [`Response::Assessments`].
+    Assessments {
+        /// The setting `findings.enabled`, which is false at the start of a connection.
+        is_enabled: bool,
+    },
 }
 
 /// One step of an action that the agent's own file declares.
@@ -177,6 +186,8 @@ pub enum Response {
     Action(Result<StepOutput, ActionError>),
     /// A page of metrics.
     Page(Page),
+    /// The security assessments since the last request, each with its check.
+    Assessments(Vec<(ResourceId, Assessment)>),
     /// The request has no result.
     Done,
     /// The request failed, for this reason.

@@ -24,6 +24,7 @@ fn hello(name: String) -> FromAgent {
         token,
         instance: 1,
         can_scrape: true,
+        can_assess: true,
     })
 }
 

@@ -153,6 +153,33 @@ pub(crate) const PROFILE: Kind = Kind {
     ],
 };
 
+pub(crate) const EXCEPTION: Kind = Kind {
+    command: "exception",
+    noun: "exception",
+    name_key: "name",
+    path: &["api", "v1", "exceptions"],
+    api: Api::Object,
+    section: Some("/findings/exceptions"),
+    example: Example {
+        name: "lab",
+        create: &[
+            "rule=host-security-updates",
+            "selector=env=lab",
+            "owner=ann",
+            "reason=Offline",
+            "expires=2030-06-30",
+        ],
+        edit: "owner=bob",
+    },
+    columns: &[
+        ("RULE", Cell::Text("rule")),
+        ("RESOURCE", Cell::Text("resource_id")),
+        ("SELECTOR", Cell::Text("selector")),
+        ("RESPONSIBLE", Cell::Text("owner")),
+        ("EXPIRES", Cell::Text("expires")),
+    ],
+};
+
 pub(crate) const STATUS_PAGE: Kind = Kind {
     command: "status-page",
     noun: "status page",

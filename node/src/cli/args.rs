@@ -21,6 +21,7 @@ use cli::{
     change::ChangeCommand,
     cluster::ClusterCommand,
     dependencies::DependenciesArgs,
+    findings::FindingCommand,
     history::HistoryCommand,
     import::ImportCommand,
     login::LoginArgs,
@@ -104,6 +105,9 @@ pub(crate) enum Command {
     /// Record and list deployments and other changes
     #[command(subcommand, alias = "changes")]
     Change(ChangeCommand),
+    /// List, import, except and report security findings
+    #[command(subcommand, alias = "findings")]
+    Finding(FindingCommand),
     /// Generate, validate, reload, apply and roll back the configuration
     #[command(subcommand)]
     Config(ConfigCommand),

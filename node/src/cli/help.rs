@@ -26,7 +26,10 @@ const BRIEF: &[(&str, &[&str])] = &[
         "Collection",
         &["agent", "source", "scrape-job", "profile", "series", "history", "dependency", "port"],
     ),
-    ("Response", &["change", "objective", "route", "action", "sink", "subscription"]),
+    (
+        "Response",
+        &["change", "finding", "exception", "objective", "route", "action", "sink", "subscription"],
+    ),
     ("Access", &["login", "logout", "whoami", "user", "token", "secret", "approval", "audit"]),
     (
         "Operation",

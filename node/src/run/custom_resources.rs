@@ -8,6 +8,7 @@ use probing::ExtendProbe;
 use raft::Shards;
 use tokio::task::JoinSet;
 
+use super::wiring::Stores;
 use crate::config::Config;
 
 /// The tasks run until the returned set is dropped.
@@ -17,13 +18,9 @@ pub(super) fn start(
     client: &Arc<Client>,
     shards: &Shards,
     history: &History,
+    stores: &Stores,
 ) -> (ExtendProbe, JoinSet<()>) {
-    let diagnoses = Arc::new(super::diagnosis_store::LocalDiagnoses::new(shards));
-    let shared = super::wiring::shared(
-        config,
-        Arc::clone(client),
-        Some((Arc::new(history.clone()), diagnoses)),
-    );
+    let shared = super::wiring::shared(config, Arc::clone(client), Some(stores));
     let operator = Arc::new(operator::Operator::new(
         shards.clone(),
         history.clone(),
@@ -40,6 +37,7 @@ pub(super) fn start(
     _: &Arc<Client>,
     _: &Shards,
     _: &History,
+    _: &Stores,
 ) -> (ExtendProbe, JoinSet<()>) {
     (Box::new(|_, probe| probe), JoinSet::new())
 }

@@ -13,6 +13,7 @@ use history::History;
 use kit::{
     Probes, Shared,
     diagnoses::DiagnosisStore,
+    findings::FindingStore,
     series::SeriesStore,
     sink::{EventSink, Resources, SinkContext, SinkError},
 };
@@ -36,22 +37,23 @@ pub(crate) fn client(config: &Config, guarded: bool) -> Result<Arc<Client>, Setu
     Client::new(Resolver::system(), policy, secrets.collect()).map(Arc::new)
 }
 
-pub(crate) fn probes(
-    config: &Config,
-    client: Arc<Client>,
-    stores: Option<(Arc<dyn SeriesStore>, Arc<dyn DiagnosisStore>)>,
-) -> Probes {
+/// The stores that the probes of a running node use.
+pub(crate) struct Stores {
+    pub(super) series: Arc<dyn SeriesStore>,
+    pub(super) diagnoses: Arc<dyn DiagnosisStore>,
+    pub(super) findings: Arc<dyn FindingStore>,
+}
+
+pub(crate) fn probes(config: &Config, client: Arc<Client>, stores: Option<&Stores>) -> Probes {
     Probes::new(shared(config, client, stores), CHECKS)
 }
 
-pub(super) fn shared(
-    config: &Config,
-    client: Arc<Client>,
-    stores: Option<(Arc<dyn SeriesStore>, Arc<dyn DiagnosisStore>)>,
-) -> Shared {
-    let (series, diagnoses) = stores.unzip();
+pub(super) fn shared(config: &Config, client: Arc<Client>, stores: Option<&Stores>) -> Shared {
+    let series = stores.map(|stores| Arc::clone(&stores.series));
+    let diagnoses = stores.map(|stores| Arc::clone(&stores.diagnoses));
+    let findings = stores.map(|stores| Arc::clone(&stores.findings));
     let (node, sections) = (config.node.name.clone(), config.sections.clone());
-    Shared { client, node, sections, kinds: KINDS, series, diagnoses }
+    Shared { client, node, sections, kinds: KINDS, series, diagnoses, findings }
 }
 
 pub(super) fn local_node(config: &Config, client: &Client) -> probing::LocalNode {

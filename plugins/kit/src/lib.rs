@@ -7,6 +7,7 @@ pub mod annotations;
 #[cfg(feature = "chaos")]
 pub mod chaos;
 pub mod diagnoses;
+pub mod findings;
 pub mod host_names;
 pub mod keys;
 pub mod labels;

@@ -10,7 +10,7 @@ use model::{
 };
 use serde_json::{Map, Value};
 
-use crate::{diagnoses::DiagnosisStore, probe::Probe, series::SeriesStore};
+use crate::{diagnoses::DiagnosisStore, findings::FindingStore, probe::Probe, series::SeriesStore};
 
 /// The state that all probes of a node share.
 pub struct Shared {
@@ -26,6 +26,8 @@ pub struct Shared {
     pub series: Option<Arc<dyn SeriesStore>>,
     /// The stored diagnoses; `None` if there are none, as in a dry run.
     pub diagnoses: Option<Arc<dyn DiagnosisStore>>,
+    /// The store for security findings; `None` if there is none, as in a dry run.
+    pub findings: Option<Arc<dyn FindingStore>>,
 }
 
 impl Shared {
@@ -39,6 +41,7 @@ impl Shared {
             kinds: Kinds::default(),
             series: None,
             diagnoses: None,
+            findings: None,
         }
     }
 }

@@ -8,7 +8,7 @@ use std::{
 };
 
 use history::History;
-use kit::Probe;
+use kit::{Probe, findings::FindingStore};
 use model::{
     Kinds, ResourceId, ResourceSpec, agent::AGENT_RULES, details::Details, kind::Check,
     spec::Defaults,
@@ -50,6 +50,7 @@ pub struct State {
     pub(crate) kinds: Kinds,
     pub(crate) registry: Registry,
     pub(crate) ingester: Ingester,
+    pub(crate) findings: Arc<dyn FindingStore>,
     pub(crate) metrics: Metrics,
     pub(crate) handshakes: PendingHandshakes,
     pub(crate) authentications: Semaphore,
@@ -73,12 +74,19 @@ impl Deref for Hub {
 impl Hub {
     /// Starts the background tasks on the current runtime, and serves the calls of other nodes.
     #[must_use]
-    pub fn start(shards: &Shards, history: &History, kinds: Kinds, metrics: Metrics) -> Self {
+    pub fn start(
+        shards: &Shards,
+        history: &History,
+        findings: Arc<dyn FindingStore>,
+        kinds: Kinds,
+        metrics: Metrics,
+    ) -> Self {
         let hub = Self(Arc::new(State {
             shards: shards.clone(),
             kinds,
             registry: Registry::new(shards.clone()),
             ingester: Ingester::new(shards.clone(), history.clone()),
+            findings,
             metrics,
             handshakes: PendingHandshakes::default(),
             authentications: Semaphore::new(handshake::MAX_AUTHENTICATIONS),

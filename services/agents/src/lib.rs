@@ -4,6 +4,7 @@ mod actions;
 mod assignments;
 mod calls;
 mod directory;
+mod findings;
 mod handshake;
 mod hub;
 mod ingest;

@@ -18,4 +18,5 @@ pub use change::{CHANGES, Change, INVENTORY, Target, derive_id};
 pub use leader::run;
 pub use query::{Visibility, newest_first};
 pub use retention::RETENTION;
+pub use teams::Teams;
 pub use write::{BATCH_SIZE, CreateError, Created, create, record};

@@ -27,10 +27,12 @@ pub(crate) enum Writer<'a> {
 }
 
 /// The selectors of all teams by their text, including the empty one.
-pub(crate) struct Teams(pub(crate) BTreeMap<String, Selector>);
+pub struct Teams(pub BTreeMap<String, Selector>);
 
 impl Teams {
-    pub(crate) fn read(shards: &Shards) -> Self {
+    /// Reads them from the local replica.
+    #[must_use]
+    pub fn read(shards: &Shards) -> Self {
         let of_users = USERS.values(shards, "").into_iter().map(|user| user.within);
         let all = of_users.chain(shards.local_token_selectors()).chain([Selector::ALL]);
         Self(all.map(|selector| (selector.to_string(), selector)).collect())

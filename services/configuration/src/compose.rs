@@ -34,6 +34,9 @@ const NOTIFICATION_KEYS: [&str; 11] = [
 /// Their name in messages.
 pub(crate) const NOTIFICATIONS: &str = "the receivers and routes";
 
+/// The sections whose keys are combined one by one.
+pub(crate) const NESTED: [&str; 3] = ["alerts", "findings", "history"];
+
 /// The owner of an object, which alone may change it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Owner {
@@ -193,7 +196,7 @@ impl Composed {
         {
             let at = child("", name);
             match section {
-                Value::Object(keys) if name == "alerts" || name == "history" => {
+                Value::Object(keys) if NESTED.contains(&name.as_str()) => {
                     if !self.document[name].is_object() {
                         self.document[name] = json!({});
                     }
@@ -201,7 +204,7 @@ impl Composed {
                         self.add_applied_value(&at, key, value);
                     }
                 }
-                _ if name == "alerts" || name == "history" => {
+                _ if NESTED.contains(&name.as_str()) => {
                     self.findings.push(Finding::new(Layer::Applied, &at, "expected a mapping"));
                 }
                 _ => self.add_applied_value("", name, section),

@@ -43,7 +43,7 @@ pub const LOCAL_SECTIONS: [&str; 14] = [
 ];
 
 /// The sections that are compared between nodes, in addition to those of kinds.
-const COMPARED_SECTIONS: [&str; 15] = [
+const COMPARED_SECTIONS: [&str; 16] = [
     "actions",
     "alerts",
     "analysis",
@@ -51,6 +51,7 @@ const COMPARED_SECTIONS: [&str; 15] = [
     "backup",
     "dashboards",
     "defaults",
+    "findings",
     "history",
     "links",
     "profiles",
@@ -354,12 +355,14 @@ fn take_settings(document: &mut Value, build: &Build) -> Value {
     settings.into()
 }
 
-/// Sets the sections of `upper` in `document`, and within `alerts` and `history` only its keys.
+/// Sets the sections of `upper` in `document`, and within a nested one only its keys.
 pub(crate) fn overlay(document: &mut Value, upper: Value) {
     let Value::Object(sections) = upper else { return };
     for (name, section) in sections.into_iter().filter(|(_, section)| !section.is_null()) {
         match (&mut document[&name], section) {
-            (Value::Object(keys), Value::Object(more)) if name == "alerts" || name == "history" => {
+            (Value::Object(keys), Value::Object(more))
+                if crate::compose::NESTED.contains(&name.as_str()) =>
+            {
                 keys.extend(more);
             }
             (value, section) => *value = section,

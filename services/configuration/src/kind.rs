@@ -58,6 +58,8 @@ pub const SCRAPE_JOBS: &Kind = &Kind {
 };
 /// Service profiles, and adjustments of them.
 pub const PROFILES: &Kind = &plain("profiles", "profile", "/profiles", profiles::MAX_ENTRIES);
+/// Accepted security findings.
+pub const EXCEPTIONS: &Kind = &plain("exceptions", "exception", "/findings/exceptions", 2_000);
 /// Public status pages.
 pub const STATUS_PAGES: &Kind = &plain("status-pages", "status page", "/status_pages", 50);
 /// Dashboards. The API stores them itself, because no service runs them.
@@ -70,7 +72,7 @@ pub const SECRETS: &Kind = &Kind {
 };
 
 /// The kinds that are lists in the shared configuration.
-pub(crate) const LISTED: [&Kind; 8] = [
+pub(crate) const LISTED: [&Kind; 9] = [
     RULE_GROUPS,
     RECEIVERS,
     SCHEDULES,
@@ -79,6 +81,7 @@ pub(crate) const LISTED: [&Kind; 8] = [
     PROFILES,
     STATUS_PAGES,
     DASHBOARDS,
+    EXCEPTIONS,
 ];
 
 impl Kind {

@@ -331,6 +331,13 @@ impl Configuration {
         {
             return Err(Error::older_nodes(&format!("this {} from the API", kind.noun)));
         }
+        // Only here: a file must still load after one of its exceptions has expired.
+        if kind == kind::EXCEPTIONS
+            && findings::parse_expiry(&document["expires"])
+                .is_ok_and(|end| end <= self.shards().now())
+        {
+            return Err(invalid("/expires", "must be in the future".to_owned()));
+        }
         if kind == kind::SECRETS {
             if name.len() > MAX_SECRET_NAME_BYTES {
                 return Err(invalid(

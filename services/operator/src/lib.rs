@@ -101,7 +101,8 @@ impl Operator {
             let store = NamespaceSecrets(self.clusters.handle(&key.0), key.1.clone());
             let client = shared.client.with_secrets(Secrets::of_store(Arc::new(store))).ok()?;
             let (series, diagnoses) = (shared.series.clone(), shared.diagnoses.clone());
-            let shared = Shared { series, diagnoses, ..Shared::new(client) };
+            let findings = shared.findings.clone();
+            let shared = Shared { series, diagnoses, findings, ..Shared::new(client) };
             all.insert(key.clone(), Probes::new(shared, self.kinds));
         }
         Some(all[&key].build(spec, Origin::Api))

@@ -66,6 +66,7 @@ impl Identity {
             token: Some(token.secret.clone()),
             instance: 1,
             can_scrape: false,
+            can_assess: false,
         };
         Ok(Self { token, hello })
     }
@@ -152,7 +153,9 @@ fn response_to(request: Request, state: &mut State) -> Response {
     match request {
         Request::Ping => Response::Status(Status::default()),
         Request::Details(_) => Response::Details(None),
-        Request::Scrape(..) => panic!("version 0.3.0 cannot decode this"),
+        Request::Scrape(..) | Request::Assessments { .. } => {
+            panic!("version 0.3.0 cannot decode this")
+        }
         Request::Action(..) => Response::Error("no actions".to_owned()),
         Request::Inherit(_, rows) => {
             state.inherited += rows.len();

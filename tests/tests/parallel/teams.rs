@@ -1,6 +1,7 @@
 //! Several teams share one cluster.
 
 mod command_line;
+mod findings;
 mod isolation;
 mod observer;
 mod on_call;

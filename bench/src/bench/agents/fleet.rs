@@ -153,6 +153,7 @@ impl Agent {
             token: Some(shared.token.secret.clone()),
             instance: rand::random(),
             can_scrape: false,
+            can_assess: false,
         };
         let (progress, reached, rounds, in_doubt, reports, in_flight) = Default::default();
         let (shared, turn) = (Arc::clone(shared), number);

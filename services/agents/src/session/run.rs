@@ -17,7 +17,7 @@ use super::{
     rate_limit::{self, RateLimit},
 };
 use crate::{
-    Hub, Ingest, assignments,
+    Hub, Ingest, assignments, findings,
     handshake::{Receiver, Sender, reject, welcome},
     scrapes,
 };
@@ -65,6 +65,7 @@ async fn serve(hub: &Hub, session: &Arc<Session>, receiver: &mut Receiver) {
         tokio::join!(
             assignments::send(hub, session),
             Box::pin(scrapes::assign(hub, session, &ingest.scrapes)),
+            Box::pin(findings::collect(hub, session)),
             keep_alive(hub, session, &ingest),
             Box::pin(send_time(session, || welcome(hub))),
             store(hub, session, &ingest, current_queue, false),
@@ -199,6 +200,7 @@ mod tests {
             token: None,
             instance: 1,
             can_scrape: true,
+            can_assess: true,
         };
         let (session, mut outgoing) = Session::new(hello, "n1".to_owned(), WallTime(0));
         let start = Instant::now();

@@ -67,6 +67,8 @@ async fn every_kind_is_created_changed_and_deleted_with_preconditions() -> Resul
     store(&client, "receivers/anna", &webhook(&mock, &format!("/{KEY}"))).await?;
     let secret = json!({"value": KEY, "origins": [mock.url]});
     let page = json!({"title": "One", "selector": "team=shop"});
+    let exception =
+        json!({"rule": "tls-weak-key", "owner": "ann", "reason": "old", "expires": "9000-01-01"});
     for (kind, first, change) in [
         ("rule-groups", firing_group("Always"), json!({"interval": "2m"})),
         ("receivers", webhook(&mock, &format!("/{KEY}")), json!({"matchers": ["team=shop"]})),
@@ -74,6 +76,7 @@ async fn every_kind_is_created_changed_and_deleted_with_preconditions() -> Resul
         ("objectives", json!({"target_percent": 99}), json!({"target_percent": 99.5})),
         ("scrape-jobs", scrape_job(&mock, "/metrics"), json!({"scrape_interval": "2m"})),
         ("profiles", json!({"adjusts": "node"}), json!({"limits": {"cpu_percent": 50}})),
+        ("exceptions", exception, json!({"owner": "bob"})),
         ("status-pages", page, json!({"title": "Two"})),
         ("dashboards", json!({"title": "One"}), json!({"title": "Two"})),
         ("secrets", secret, json!({"value": "another"})),
