@@ -39,6 +39,7 @@ struct Involved {
     kind: Box<str>,
     namespace: Option<Box<str>>,
     name: Box<str>,
+    uid: Box<str>,
 }
 
 #[derive(Debug, Clone, Default, Deserialize)]

@@ -46,6 +46,7 @@ struct Key {
 #[derive(Debug)]
 struct Warning {
     at: WallTime,
+    object_uid: Box<str>,
     count: u64,
     reason: String,
     message: String,
@@ -57,12 +58,23 @@ struct Counter {
     has_sample: bool,
 }
 
+impl Warning {
+    /// Returns true for a warning about an earlier pod with the same name, as a StatefulSet creates them.
+    fn predates(&self, pod: &Object<Pod>) -> bool {
+        // The kubelet knows a static pod by another uid than the API server.
+        let of_kubelet = pod.annotations.get("kubernetes.io/config.mirror");
+        let uid = &self.object_uid;
+        !uid.is_empty() && *uid != pod.uid && Some(uid) != of_kubelet
+    }
+}
+
 impl Warnings {
     /// Records an Event. If it is not cached, `occurrences` of it are new.
     pub(super) fn record(&mut self, event: &Object<Event>, occurrences: u64, now: WallTime) {
         let key = Key { object: event.object(), event: Some(event.name.clone()) };
         let warning = Warning {
             at: event.at().map_or(now, |at| at.min(now)),
+            object_uid: event.involved_object.uid.clone(),
             count: event.count(),
             reason: sanitize(&event.reason),
             message: sanitize(&event.message),
@@ -144,9 +156,11 @@ impl ClusterState {
         let columns = ["time", "object", "reason", "count", "message"].map(|name| (name, ""));
         let mut table = Table::new("warnings", "Warning events of the last hour", &columns);
         for (object, warning) in found {
+            let is_earlier = self.get::<Pod>(object).is_some_and(|pod| warning.predates(pod));
+            let mark = if is_earlier { " (deleted)" } else { "" };
             table.push([
                 warning.at.to_string().into(),
-                format!("{}/{}", object.prefix(), object.short()).into(),
+                format!("{}/{}{mark}", object.prefix(), object.short()).into(),
                 warning.reason.as_str().into(),
                 warning.count.into(),
                 warning.message.as_str().into(),
@@ -183,7 +197,7 @@ mod tests {
     use crate::testing::{named, now};
 
     fn event(kind: &str, name: &str, reason: &str, count: u64) -> Object<Event> {
-        let object = json!({"kind": kind, "namespace": "web", "name": name});
+        let object = json!({"kind": kind, "namespace": "web", "name": name, "uid": "1"});
         let fields = json!({"involvedObject": object, "reason": reason, "count": count});
         serde_json::from_value(named(Some("web"), &format!("{name}.{reason}"), fields)).unwrap()
     }
@@ -191,7 +205,7 @@ mod tests {
     #[test]
     fn deployment_shows_the_warnings_of_its_own_pods_and_replica_sets() {
         let owner = json!({"kind": "ReplicaSet", "name": "shop-7d", "controller": true});
-        let pod = json!({"metadata": {"namespace": "web", "name": "shop-7d-a", "ownerReferences": [owner],
+        let mut pod = json!({"metadata": {"uid": "1", "namespace": "web", "name": "shop-7d-a", "ownerReferences": [owner],
             "labels": {"pod-template-hash": "7d"}}});
         let mut state = ClusterState::new("prod").with::<Pod>(&pod);
         for (kind, name) in [
@@ -207,6 +221,9 @@ mod tests {
             state.warnings_table(&shop, now()).rows.iter().map(|row| row[1].clone()).collect();
         assert_eq!(objects, ["pod/shop-7d-a", "replicaset/shop-7d"]);
         assert!(state.warnings_table(&shop, now().plus(MAX_AGE)).rows.is_empty());
+        pod["metadata"]["uid"] = "2".into();
+        let table = state.with::<Pod>(&pod).warnings_table(&shop, now());
+        assert_eq!(table.rows[0][1], "pod/shop-7d-a (deleted)");
     }
 
     #[test]

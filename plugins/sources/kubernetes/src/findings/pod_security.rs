@@ -83,9 +83,12 @@ fn minor_version(version: &str) -> Option<u16> {
 
 /// A violation of `baseline` also violates `restricted`, but is reported only once.
 fn verdict(workload: &Workload<'_>, policy: Policy, level: Level) -> Verdict {
-    let annotated: Vec<_> =
-        workload.pods.iter().flat_map(|pod| pod.annotation_violations()).collect();
-    let all = workload.pods.iter().flat_map(|pod| &pod.common.violations).chain(&annotated);
+    // The template shows a violation before its rollout. It does not count for `restricted`, whose required settings
+    // admission webhooks often add to the pods.
+    let template = workload.template.filter(|_| level == Level::Baseline);
+    let pods = || workload.pods.iter().copied().chain(template);
+    let annotated: Vec<_> = pods().flat_map(|pod| pod.annotation_violations()).collect();
+    let all = pods().flat_map(|pod| &pod.common.violations).chain(&annotated);
     let violations: Vec<_> =
         all.filter(|one| one.level == level && one.versions.contains(&policy.version)).collect();
     if violations.is_empty() {

@@ -67,7 +67,7 @@ fn object(namespace: &str, name: &str, spec: &Value) -> Value {
 }
 
 #[tokio::test]
-async fn workload_is_judged_by_all_its_pods_or_else_by_its_template() {
+async fn workload_is_judged_by_all_its_pods_and_its_template() {
     let debugger = json!({"ephemeralContainers": [{"name": "debug", "securityContext": {"privileged": true}}]});
     let mut pods = [object("web", "db-0", &json!({})), object("web", "db-1", &debugger)];
     for pod in &mut pods {
@@ -83,11 +83,11 @@ async fn workload_is_judged_by_all_its_pods_or_else_by_its_template() {
         "deployments": [object("web", "odd", &json!({"template": {"spec": {"hostPID": "yes"}}}))],
     }));
     let expected = [
-        "backup [] hostPID",
+        "odd [] not assessed",
+        "db [] hostPID; privileged in container debug",
         "kube-proxy [] excepted",
         "kube-proxy [] hostPID",
-        "odd [] not assessed",
-        "db [] privileged in container debug",
+        "backup [] hostPID",
     ];
     assert_eq!(results(&parts.await, "pod-security-baseline"), expected);
 }

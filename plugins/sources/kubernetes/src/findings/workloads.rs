@@ -19,6 +19,7 @@ pub(super) struct Workload<'a> {
     pub(super) id: ResourceId,
     /// Its pods, which include injected containers, or its template if it has none. Empty if that is unreadable.
     pub(super) pods: Vec<&'a Object<Pod>>,
+    pub(super) template: Option<&'a Object<Pod>>,
 }
 
 impl Workload<'_> {
@@ -61,11 +62,19 @@ pub(super) fn all(state: &ClusterState) -> Vec<Workload<'_>> {
             .filter(|pod| pod.deleted.is_none() && time_until_min_age(**pod, now).is_none());
         groups.extend(lasting.map(|pod| (pod.name.clone(), vec![*pod])));
     }
-    add_templates::<Deployment>(state, &mut groups);
-    add_templates::<StatefulSet>(state, &mut groups);
-    add_templates::<DaemonSet>(state, &mut groups);
-    add_templates::<CronJob>(state, &mut groups);
-    groups.into_iter().map(|(name, pods)| Workload { id: state.id(&name), name, pods }).collect()
+    let all_templates = templates::<Deployment>(state)
+        .chain(templates::<StatefulSet>(state))
+        .chain(templates::<DaemonSet>(state))
+        .chain(templates::<CronJob>(state));
+    let mut workloads = Vec::new();
+    for (name, template) in all_templates {
+        let pods = groups.remove(name).unwrap_or_else(|| Vec::from_iter(template));
+        workloads.push(Workload { id: state.id(name), name: name.clone(), pods, template });
+    }
+    for (name, pods) in groups {
+        workloads.push(Workload { id: state.id(&name), name, pods, template: None });
+    }
+    workloads
 }
 
 fn is_equivalent(one: &Object<Pod>, other: &Object<Pod>) -> bool {
@@ -77,13 +86,8 @@ fn is_equivalent(one: &Object<Pod>, other: &Object<Pod>) -> bool {
         && one.unreadable == other.unreadable
 }
 
-fn add_templates<'a, K: WatchedKind>(
-    state: &'a ClusterState,
-    groups: &mut BTreeMap<Name, Vec<&'a Object<Pod>>>,
-) {
-    for workload in state.all::<K>() {
-        groups
-            .entry(workload.name.clone())
-            .or_insert_with(|| <K as Kind>::template_pod(workload).into_iter().collect());
-    }
+fn templates<K: WatchedKind>(
+    state: &ClusterState,
+) -> impl Iterator<Item = (&Name, Option<&Object<Pod>>)> {
+    state.all::<K>().map(|workload| (&workload.name, <K as Kind>::template_pod(workload)))
 }
