@@ -8,6 +8,7 @@ mod state;
 mod tests;
 
 use std::{
+    collections::BTreeSet,
     fs::File,
     io::{self, Read},
     path::{Path, PathBuf},
@@ -27,7 +28,7 @@ use crate::{
     actions::start::retry,
     client::{Client, Query},
     error::{CliError, Verdict},
-    output::Output,
+    output::{Output, note},
     rows::{decode, names},
     table::TableView,
     text::printable,
@@ -161,6 +162,15 @@ fn reduce(bytes: Vec<u8>, name: Option<&str>) -> Result<NewFindingImport, String
     match parse(text)? {
         Format { schema_version: Some(_), .. } => {
             let mut report: TrivyReport = parse(text)?;
+            let classes = report.results.iter().flatten().map(|result| result.class.as_str());
+            let skipped: BTreeSet<_> =
+                classes.filter(|class| !class.is_empty() && !class.ends_with("-pkgs")).collect();
+            for class in skipped {
+                note(&format!(
+                    "the report has {} results, which are not imported",
+                    printable(class)
+                ));
+            }
             report.reduce()?;
             let name = name.map(str::to_owned);
             Ok(NewFindingImport { name, valid_for: None, trivy: Some(report), resources: None })

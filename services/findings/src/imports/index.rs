@@ -87,8 +87,8 @@ impl Imports {
         }
         let image = import.content.image()?;
         Some(image.scan.verdicts(reference).map(|verdict| match verdict {
-            Verdict::Pass if image.is_end_of_life => {
-                Verdict::NotAssessed(format!("the distribution of {reference} gets no more advisories"))
+            Verdict::Pass if image.lacks_advisories => {
+                Verdict::NotAssessed(format!("Trivy has no current advisories for the OS of {reference}"))
             }
             Verdict::Pass if exact.is_none() && name.tag == "latest" => Verdict::NotAssessed(format!(
                 "the report for {reference} may be of another build; scan the image after it is pushed"

@@ -47,7 +47,8 @@ pub(super) struct Image {
     /// Its names, each with a tag or with a registry's digest.
     pub(super) references: Vec<String>,
     pub(super) scanned_at: WallTime,
-    pub(super) is_end_of_life: bool,
+    /// True if Trivy does not support its distribution, or that has reached its end of life.
+    pub(super) lacks_advisories: bool,
     pub(super) scan: ImageScan,
 }
 
@@ -150,6 +151,7 @@ impl Image {
         report.reduce()?;
         let TrivyReport { created_at, metadata, results, .. } = report;
         let scanned_at = created_at.map_or(Some(now), |text| WallTime::parse_rfc3339(&text));
+        let has_os_result = results.iter().flatten().any(|result| result.class != "lang-pkgs");
         let mut scan = ImageScan::default();
         for found in
             results.into_iter().flatten().filter_map(|result| result.vulnerabilities).flatten()
@@ -166,7 +168,7 @@ impl Image {
             id: metadata.image_id.unwrap_or_default(),
             references: references.chain([name.to_owned()]).collect(),
             scanned_at: scanned_at.ok_or("`CreatedAt` is not an RFC 3339 time")?.min(now),
-            is_end_of_life: metadata.os.is_some_and(|os| os.end_of_life),
+            lacks_advisories: metadata.os.is_some_and(|os| os.end_of_life || !has_os_result),
             scan,
         })
     }

@@ -141,6 +141,19 @@ fn a_report_applies_to_its_own_build_and_scope_until_it_expires() {
 }
 
 #[test]
+fn an_unsupported_or_retired_distribution_never_passes() {
+    for (class, is_retired, passes) in
+        [("os-pkgs", false, true), ("os-pkgs", true, false), ("lang-pkgs", false, false)]
+    {
+        let report = json!({"SchemaVersion": 2, "ArtifactName": "shop:1", "Results": [{"Class": class}],
+            "Metadata": {"ImageID": "a", "OS": {"EOSL": is_retired}}});
+        let imports = Imports::new(vec![import("", json!({"trivy": report}))]);
+        let verdicts = imports.assess_image(&row("w", "a", |_| {}), "shop:1", None, LATER).unwrap();
+        assert_eq!(verdicts[0] == Verdict::Pass, passes, "{class}");
+    }
+}
+
+#[test]
 fn a_full_quota_evicts_the_oldest_of_many_builds_and_never_a_state() {
     let mut stored = vec![state("", &[]), report("", "rarely-built:1", "LOW", &[])];
     for build in 2..MAX_SCOPE_IMPORTS {
