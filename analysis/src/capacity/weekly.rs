@@ -58,7 +58,9 @@ impl Weeks {
         let weekly = fit(&peaks).filter(|trend| trend.slope > 0.0)?;
         let slope = weekly.slope / 7.0;
         let is_between_steps = recent.slope == 0.0 && grows_in_steps(&peaks, weekly.slope);
-        (agrees(slope, recent) || is_between_steps).then(|| Trend {
+        // Over a year, a random walk often drifts by one or two standard errors.
+        let is_steady = weekly.slope > 2.5 * weekly.slope_error && agrees(slope, recent);
+        (is_steady || is_between_steps).then(|| Trend {
             level: level(&peaks, weekly.slope, recent.level),
             slope,
             slope_error: weekly.slope_error / 7.0,
@@ -97,11 +99,12 @@ fn agrees(slope: f64, trend: &Trend) -> bool {
     (slope - trend.slope).abs() <= 3.0 * trend.slope_error + slope.abs() / 10.0
 }
 
-/// True if most weeks have little growth, and yet the last month has had its share.
+/// True if most weeks neither rise nor fall, and yet the last month has had its share.
 fn grows_in_steps(peaks: &[Sample], slope: f64) -> bool {
     let Some([first, .., last]) = peaks.last_chunk::<{ MONTH + 1 }>() else { return false };
     let has_grown = last.1 - first.1 > slope * (last.0 - first.0) / 2.0;
-    has_grown && median(&mut steps(peaks)).is_some_and(|usual| usual < slope / 2.0)
+    let mut changes: Vec<f64> = steps(peaks).into_iter().map(f64::abs).collect();
+    has_grown && median(&mut changes).is_some_and(|usual| usual < slope / 2.0)
 }
 
 /// Raises the level by a peak that each of the last two months has had, such as that of a monthly report.

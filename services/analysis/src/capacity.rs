@@ -2,6 +2,7 @@
 
 pub(crate) mod backfill;
 mod exported;
+pub(crate) mod origins;
 pub(crate) mod sizes;
 
 use std::{collections::BTreeSet, ops::RangeInclusive};
@@ -40,6 +41,8 @@ pub(crate) fn caches(store: &Store, active: &RangeInclusive<i64>) -> BTreeSet<St
 #[derive(Clone)]
 pub(crate) struct Forecast {
     pub(crate) labels: Labels,
+    /// `None` for a resource, and for a query whose owner is unknown.
+    pub(crate) origin: Option<origins::Origin>,
     pub(crate) kind: &'static str,
     pub(crate) current: Option<f64>,
     pub(crate) limit: Option<f64>,

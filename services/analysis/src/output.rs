@@ -83,7 +83,8 @@ fn results<'a>(
                     exhaustion.latest.map_or(f64::INFINITY, seconds),
                 ),
             ];
-            all.extend(values.map(|(name, value)| (named(&forecast.labels, name), value)));
+            let labels = forecast.origin.as_ref().map_or(&forecast.labels, |origin| &origin.common);
+            all.extend(values.map(|(name, value)| (named(labels, name), value)));
         }
     }
     for model in models.filter(|model| model.is_current(now)) {

@@ -10,7 +10,11 @@ use promql::{Error, Series, Steps};
 use series::{Labels, NAME};
 
 use crate::{
-    capacity::{Exported, backfill::Backfill},
+    capacity::{
+        Exported,
+        backfill::Backfill,
+        origins::{Origin, Origins},
+    },
     models::{INACTIVE_AFTER, Key, Model, Models, Needs, STEP, WINDOW, key_of},
     reader::{Interrupted, cpu_time},
     settings::ChosenSeries,
@@ -40,6 +44,7 @@ pub(crate) struct Query {
     is_cheap: bool,
     /// The further mount points of a device, such as bind mounts.
     duplicates: HashSet<Key>,
+    pub(crate) origins: Origins,
     backfill: Backfill,
     /// The time of the earliest result. An earlier one means that history was imported.
     first: i64,
@@ -120,15 +125,22 @@ impl Query {
             next: None,
             is_cheap: true,
             duplicates: HashSet::new(),
+            origins: Origins::default(),
             backfill: Backfill::default(),
             first: i64::MAX,
         }
     }
 
     /// Returns the models whose forecasts are listed.
-    pub(crate) fn listed_models(&mut self) -> impl Iterator<Item = &mut Model> {
+    pub(crate) fn listed_models(&mut self) -> impl Iterator<Item = (Option<Origin>, &mut Model)> {
         let listed = self.models.iter_mut().filter(|(key, _)| !self.duplicates.contains(key));
-        listed.map(|(_, model)| model)
+        let origins = &self.origins;
+        let is_chosen = matches!(self.definition, Definition::Chosen(_));
+        listed.map(move |(key, model)| {
+            let origin =
+                if is_chosen { Some(Origin::of(&model.labels)) } else { origins.get(*key) };
+            (origin, model)
+        })
     }
 
     /// True if the query has series whose history is not read yet.
@@ -150,7 +162,7 @@ impl Query {
             }
         }
         while let Some(start) = self.next.filter(|next| *next < run.complete_until) {
-            let result = self.definition.evaluate_from(run, start);
+            let result = self.evaluate_from(run, start);
             if matches!(result, Err(Failure::Store(_))) {
                 return self.checked(result).map(drop);
             }
@@ -171,6 +183,7 @@ impl Query {
 
     fn restart(&mut self, run: &Run<'_>) {
         self.models.clear();
+        self.origins = Origins::default();
         self.next = Some(run.complete_until - WINDOW);
         self.backfill = Backfill::new(run.now);
         self.first = i64::MAX;
@@ -190,9 +203,8 @@ impl Query {
         while let Some(day) = self.backfill.next(DAY) {
             let mut start = day.start;
             while start < day.end {
-                let result = self.definition.evaluate_from(run, start);
+                let result = self.evaluate_from(run, start);
                 let Some((all, end)) = self.checked(result)? else { return Ok(()) };
-                self.note_first(&all);
                 for Series { labels, samples } in all {
                     let model = self.models.get_mut(&key_of(&labels));
                     if let Some(capacity) = model.and_then(|model| model.capacity.as_mut()) {
@@ -209,9 +221,16 @@ impl Query {
         Ok(())
     }
 
-    fn note_first(&mut self, all: &[Series]) {
+    /// Like [`Definition::evaluate_from`], and records the start and the origins of the results.
+    fn evaluate_from(&mut self, run: &Run<'_>, start: i64) -> Result<(Vec<Series>, i64), Failure> {
+        let (all, end) = self.definition.evaluate_from(run, start)?;
+        if let Definition::Exported(exported) = self.definition {
+            self.origins.retain(&self.models);
+            self.origins.add(run.reader, exported, &all, &(start..end)).map_err(Failure::Store)?;
+        }
         let times = all.iter().filter_map(|series| series.samples.times.first().copied());
         self.first = times.fold(self.first, i64::min);
+        Ok((all, end))
     }
 
     /// True if a day that had no result when it was evaluated now has one.
@@ -253,7 +272,6 @@ impl Query {
 
     fn observe(&mut self, run: &mut Run<'_>, all: Vec<Series>, end: i64) {
         let needs = self.definition.needs();
-        self.note_first(&all);
         for Series { labels, samples } in all {
             let points: Vec<Point> = samples.floats().filter(|point| point.1.is_finite()).collect();
             let (key, Some((last, _))) = (key_of(&labels), points.last()) else { continue };

@@ -4,7 +4,7 @@
 
 use std::{
     cell::{Cell, OnceCell},
-    ops::RangeInclusive,
+    ops::{Range, RangeInclusive},
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering::Relaxed},
@@ -31,6 +31,8 @@ const MIN_PAUSE: Duration = Duration::from_millis(250);
 const MAX_READ_BYTES: usize = 24 << 20;
 /// Maximum number of samples of one series in a read.
 const MAX_SAMPLES: usize = 1_500_000;
+/// Maximum number of listed series: as many as the default `analysis.memory` has models for.
+const MAX_SERIES: usize = 100_000;
 const QUERY_TIMEOUT: Duration = Duration::from_secs(60);
 /// Bounds only a run that hangs: one that is paced may take hours.
 const RUN_TIMEOUT: Duration = Duration::from_secs(86_400);
@@ -227,6 +229,19 @@ impl<'a> Reader<'a> {
         self.pace()
     }
 
+    /// Lists the series that the first selector of a query reads in a period.
+    pub(crate) fn first_operand(
+        &self,
+        expr: &str,
+        period: &Range<i64>,
+    ) -> Result<Vec<Labels>, Error> {
+        let steps = Steps { start: period.start, end: period.end, step: LOOKBACK };
+        let reads = promql::Query::parse(expr)?.reads(self.store, steps, &self.context.bounds)?;
+        let Some(read) = reads.into_iter().next() else { return Ok(Vec::new()) };
+        let all = self.context.series(&[read.matchers], &read.range, MAX_SERIES)?;
+        if all.len() < MAX_SERIES { Ok(all) } else { Err(Error::TooLarge) }
+    }
+
     /// Evaluates a query. Call [`Self::pace`] afterwards.
     pub(crate) fn query(&self, expr: &str, steps: Steps) -> Result<Vec<Series>, promql::Error> {
         let limits =
@@ -243,7 +258,8 @@ pub(crate) fn evaluate(
     limits: &QueryLimits,
 ) -> Result<Vec<Series>, promql::Error> {
     // Range evaluation rejects range vectors and strings, and turns a scalar into a series.
-    let steps = Steps { step: steps.step.max(1), ..steps };
+    // With a single step, VictoriaMetrics looks back only as far as that step is long.
+    let steps = Steps { step: if steps.step > 0 { steps.step } else { LOOKBACK }, ..steps };
     Ok(context.evaluate(&promql::Query::parse(expr)?, steps, limits)?.value.into_series())
 }
 

@@ -8,7 +8,7 @@ use model::{ResourceId, WallTime, selector::Selector};
 use raft::LeaderCall;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::Value;
-use series::Labels;
+use series::{Labels, Scope};
 
 use crate::{
     Analyzer, Recommendations, Shared, Unavailable,
@@ -30,7 +30,7 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 pub struct Filter {
     /// Only those of this resource.
     pub resource_id: Option<ResourceId>,
-    /// Only those of resources with these labels. It also excludes PromQL series, unless it is empty.
+    /// Only those of resources with these labels. Of PromQL series, it can select only forecasts.
     pub selector: Selector,
     /// The same for the caller's scope, which must also include all labels under which the metric was recorded.
     pub scope: Selector,
@@ -167,9 +167,13 @@ impl Filter {
                 self.selector.matches(current) && self.is_in_scope(shared, labels, current)
             })
         };
-        self.kind.as_ref().is_none_or(|wanted| wanted == kind)
+        self.has_kind(kind)
             && (wanted.is_none() || wanted == id)
             && id.map_or(!self.has_selector(), is_selected)
+    }
+
+    fn has_kind(&self, kind: &str) -> bool {
+        self.kind.as_ref().is_none_or(|wanted| wanted == kind)
     }
 
     fn has_selector(&self) -> bool {
@@ -197,7 +201,15 @@ fn forecasts(shared: &Shared, report: &Report, filter: &Filter) -> ForecastsView
         |time: Option<i64>| filter.to.is_none_or(|to| time.is_some_and(|time| time <= to.0));
     let factor = 1.0 + f64::from(filter.growth_percent) / 100.0;
     let now = shared.shards.now().0;
-    let all = report.forecasts.iter().filter(|one| filter.includes(shared, &one.labels, one.kind));
+    let scopes = [&filter.selector, &filter.scope].map(Scope::new);
+    let all = report.forecasts.iter().filter(|one| match &one.origin {
+        Some(origin) => {
+            filter.resource_id.is_none()
+                && filter.has_kind(one.kind)
+                && scopes.iter().all(|scope| origin.is_in(scope))
+        }
+        None => filter.includes(shared, &one.labels, one.kind),
+    });
     let all = all.map(|one| match filter.growth_percent {
         0 => Cow::Borrowed(one),
         _ => Cow::Owned(one.scaled(factor, now)),

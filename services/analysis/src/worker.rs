@@ -204,15 +204,17 @@ impl Worker {
             .filter_map(|labels| Some(resource_key(resource_of(labels)?, labels.name(), "")))
             .collect();
         let resources = self.resources.iter_mut().filter(|(key, _)| !summaries.contains(key));
-        let resources = resources.map(|(_, model)| (None, model));
+        let resources = resources.map(|(_, model)| (None, None, model));
         let queries = self.queries.iter_mut().flat_map(|query| {
             let kind = match query.definition {
                 Definition::Chosen(_) => "other",
                 Definition::Exported(exported) => exported.kind,
             };
-            query.listed_models().map(move |model| (Some(kind), model))
+            query.listed_models().map(move |(origin, model)| (Some(kind), origin, model))
         });
-        for (kind, model) in resources.chain(queries).filter(|(_, model)| model.is_current(now)) {
+        for (kind, origin, model) in
+            resources.chain(queries).filter(|(.., model)| model.is_current(now))
+        {
             let Some(capacity) = &mut model.capacity else { continue };
             let kind = kind.or_else(|| capacity::kind_of_metric(&model.labels)).unwrap_or("other");
             let total = report.accuracy.entry(kind).or_default();
@@ -222,6 +224,7 @@ impl Worker {
             let (current, limit, outlook) = (capacity.used(), capacity.limit(), capacity.outlook());
             report.forecasts.push(Forecast {
                 labels: model.labels.clone(),
+                origin,
                 kind,
                 current,
                 limit,
@@ -240,7 +243,8 @@ impl Worker {
         let pending = self.resources.values().filter(is_pending).count()
             + warming.map(|query| query.models.len().max(1)).sum::<usize>();
         let failed = self.queries.iter().filter_map(|query| {
-            Some(format!("the query {} failed: {}", query.definition.name(), query.error.as_ref()?))
+            let error = query.error.as_ref().or(query.origins.error.as_ref())?;
+            Some(format!("the query {} failed: {error}", query.definition.name()))
         });
         let unstored =
             self.output.error().map(|reason| format!("results are not stored as series: {reason}"));

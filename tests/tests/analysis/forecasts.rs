@@ -177,7 +177,7 @@ async fn kubernetes_quotas_are_forecast_and_headroom_counts_the_largest_node_and
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn token_with_a_selector_sees_only_its_own_resources() -> Result<()> {
+async fn token_with_a_selector_sees_only_its_own_resources_and_series() -> Result<()> {
     let config = Config::new().shards(2).extra("auth: {}\nanalysis: {interval: 300ms}");
     let node = Node::start(&config).await?;
     let token = node.token(&["admin", "--role", "admin"])?;
@@ -188,6 +188,17 @@ async fn token_with_a_selector_sees_only_its_own_resources() -> Result<()> {
         let name = "bellwether_resource_disk_usage_percent";
         let labels = Labels::of([(NAME, name), ("resource_id", team), ("team", team)]);
         samples.push(labels.view(), now(), &Datum::Float(5.0));
+        // Both teams write to the instance `shared`, so its forecast belongs to neither.
+        for instance in [team, "shared"] {
+            let labels = Labels::of([
+                (NAME, "pg_database_size_bytes"),
+                ("instance", instance),
+                ("team", team),
+            ]);
+            for minutes in (0..15).rev() {
+                samples.push(labels.view(), now() - minutes * 60_000, &Datum::Float(5.0));
+            }
+        }
     }
     let headers = [
         ("authorization", &*format!("Bearer {token}")),
@@ -199,15 +210,17 @@ async fn token_with_a_selector_sees_only_its_own_resources() -> Result<()> {
     eventually("the samples are stored", WAIT_TIMEOUT, send).await?;
     let total = async || {
         let body = admin.get("/api/v1/analysis/forecasts").await?.json();
-        (body["total"] == 2).then_some(()).context(body)
+        (body["total"] == 5).then_some(()).context(body)
     };
-    eventually("both disks are listed", WAIT_TIMEOUT, total).await?;
+    eventually("all capacities are listed", WAIT_TIMEOUT, total).await?;
     let token = node.token(&["shop", "--role", "viewer", "--selector", "team=shop"])?;
     let get = async |route: &str| {
         node.client().with_token(&token)?.get(&format!("/api/v1/analysis/{route}")).await
     };
     let own = get("forecasts").await?.success()?;
-    assert!(own.json()["total"] == 1 && !own.text.contains("bank"), "{}", own.text);
+    assert!(own.json()["total"] == 2 && !own.text.contains("bank"), "{}", own.text);
+    let others = admin.get("/api/v1/analysis/forecasts?labels=team!%3Dbank").await?.json();
+    assert_eq!(others["total"], 2, "{others}");
     for (route, status) in [
         ("forecasts?resource_id=bank", 404),
         ("anomalies?resource_id=bank", 404),

@@ -8,6 +8,7 @@ use series::Labels;
 use crate::inventory::Inventory;
 
 /// A capacity, as two queries whose results have the same labels.
+/// The first selector of each determines which teams see its forecast.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Exported {
     pub(crate) name: &'static str,

@@ -4,7 +4,7 @@
 
 use analysis::{
     Point,
-    rightsizing::{Change, Size},
+    rightsizing::{Change, MIB, Size},
 };
 use history::series_name;
 use model::{Resource, ResourceType};
@@ -33,13 +33,13 @@ fn measure(scan: &Scan<'_>, resource: &Resource) -> Result<Option<Size>, Interru
         _ => return Ok(None),
     };
     let metrics = &resource.state.metrics;
-    if metrics.get(memory).is_none() {
-        return Ok(None);
-    }
+    let Some(bytes) = metrics.get(memory) else { return Ok(None) };
+    // Whole mebibytes keep the plan of an action readable.
+    let bytes = (bytes / MIB).floor() * MIB;
     let mut size = Size {
         is_host: resource.spec.resource_type == ResourceType::Host,
         cpu: metrics.get(cpu).filter(|_| metrics.get("cpu_unlimited").is_none()),
-        memory: metrics.get(memory).filter(|_| metrics.get("memory_unlimited").is_none()),
+        memory: metrics.get("memory_unlimited").is_none().then_some(bytes),
         ..Size::default()
     };
     let read = |metric| read(scan, resource, metric);
