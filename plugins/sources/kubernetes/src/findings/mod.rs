@@ -175,6 +175,7 @@ impl Reports<'_> {
             part,
             results = assessment.results.len(),
             problem = assessment.problem,
+            elapsed = ?now.elapsed(),
             "reporting findings"
         );
         self.last.insert(part, LastReport { assessed_at: now, sent_at: now, hash });
