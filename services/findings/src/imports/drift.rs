@@ -54,6 +54,28 @@ struct Source<'a> {
     filters: Filters,
     /// The accounts in which it has found anything.
     accounts: BTreeSet<&'a str>,
+    /// The listings that have any resource whose state is known.
+    current: BTreeSet<Listing<'a>>,
+}
+
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Listing<'a> {
+    account: &'a str,
+    region: &'a str,
+    kind: &'a str,
+}
+
+impl<'a> Listing<'a> {
+    fn of(managed: &'a Managed) -> Self {
+        // Google Cloud's states name only the zone.
+        let of_zone =
+            label(&managed.labels, "zone").rsplit_once('-').map_or("", |(region, _)| region);
+        Self {
+            account: label(&managed.labels, "account"),
+            region: managed.region.as_deref().unwrap_or(of_zone),
+            kind: kind(&managed.id),
+        }
+    }
 }
 
 /// The keys of a cloud source that decide what it lists. An empty list selects everything.
@@ -71,7 +93,6 @@ impl Source<'_> {
     fn would_list(&self, managed: &Managed) -> bool {
         let Filters { regions, zones, kinds, tags, .. } = &self.filters;
         let zone = label(&managed.labels, "zone");
-        let region = managed.region.as_deref().or(zone.rsplit_once('-').map(|(region, _)| region));
         let allows =
             |list: &[String], value: &str| list.is_empty() || list.iter().any(|one| one == value);
         let has_tags =
@@ -79,13 +100,15 @@ impl Source<'_> {
         self.row.spec.check.kind() == label(&managed.labels, "cloud")
             && self.accounts.contains(label(&managed.labels, "account"))
             && allows(kinds, &format!("{}s", kind(&managed.id)))
-            && allows(regions, region.unwrap_or_default())
+            && allows(regions, Listing::of(managed).region)
             && allows(zones, zone)
             && tags.as_deref().is_none_or(has_tags)
     }
 
-    fn is_working(&self) -> bool {
-        unknown(self.row).is_none() && self.row.state.metrics.get("listings_failing") == Some(0.0)
+    /// A denied region or kind is common, and says nothing about the other listings.
+    fn is_working(&self, managed: &Managed) -> bool {
+        let all_work = self.row.state.metrics.get("listings_failing") == Some(0.0);
+        unknown(self.row).is_none() && (all_work || self.current.contains(&Listing::of(managed)))
     }
 
     /// Fails, once the source has had the time to see the `apply` that preceded the import.
@@ -104,14 +127,20 @@ impl<'a> Clouds<'a> {
         let mut clouds = Self { sources: BTreeMap::new(), rows: BTreeMap::new(), now };
         for row in all.iter().filter(|row| CLOUDS.contains(&row.spec.check.kind())) {
             if let Ok(filters) = serde_json::from_value(row.spec.check.document()) {
-                clouds
-                    .sources
-                    .insert(row.id().as_str(), Source { row, filters, accounts: BTreeSet::new() });
+                clouds.sources.insert(
+                    row.id().as_str(),
+                    Source { row, filters, accounts: BTreeSet::new(), current: BTreeSet::new() },
+                );
             }
         }
         for row in all {
             if let Some(source) = clouds.sources.get_mut(source_of(row)) {
-                source.accounts.insert(label(&row.spec.labels, "account"));
+                let account = label(&row.spec.labels, "account");
+                source.accounts.insert(account);
+                if unknown(row).is_none() {
+                    let region = row.spec.region.as_deref().unwrap_or_default();
+                    source.current.insert(Listing { account, region, kind: kind(row.id()) });
+                }
                 clouds.rows.insert(row.id(), row);
             }
         }
@@ -147,13 +176,14 @@ impl<'a> Clouds<'a> {
     }
 
     fn absent(&self, state: &Import, managed: &Managed) -> Verdict {
-        let id = &managed.id;
+        // The provider's id. Ours would be redacted only if another team has the resource, and so reveal that.
+        let id = managed.id.as_str().rsplit(':').next().unwrap_or_default();
         if !state.scope.matches(&managed.labels) {
             return Verdict::NotAssessed(format!("the tags of {id} are outside {}", state.scope));
         }
         let sources = self.sources.values().filter(|source| source.would_list(managed));
-        let source = match sources.max_by_key(|source| source.is_working()) {
-            Some(source) if source.is_working() => source,
+        let source = match sources.max_by_key(|source| source.is_working(managed)) {
+            Some(source) if source.is_working(managed) => source,
             Some(_) => {
                 return Verdict::NotAssessed(format!("the source that would list {id} is failing"));
             }

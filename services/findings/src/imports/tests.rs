@@ -77,8 +77,11 @@ fn a_resource_is_missing_only_if_a_working_source_has_had_time_to_list_it() {
         state("", &["instance:same", "instance:resized", "instance:gone", "database:unlisted"]);
     let compare = |failing, now| Clouds::new(&cloud(failing), now).compare(&state);
     let resized = r#"size is "large", but "small" in the state"#;
-    assert_eq!(failures(&compare(0.0, LATER)), [resized, "instance:gone does not exist"]);
-    assert_eq!(failures(&compare(1.0, LATER)), [resized]);
+    assert_eq!(failures(&compare(0.0, LATER)), [resized, "gone does not exist"]);
+    assert_eq!(compare(1.0, LATER), compare(0.0, LATER), "other instances are listed");
+    let mut without_instances = cloud(1.0);
+    without_instances.retain(|row| !row.id().as_str().starts_with("instance:"));
+    assert!(failures(&Clouds::new(&without_instances, LATER).compare(&state)).is_empty());
     assert!(failures(&compare(0.0, IMPORTED)).is_empty());
     assert!(compare(0.0, WallTime::MAX).problem.is_some());
 }
@@ -101,7 +104,7 @@ fn states_add_up_but_a_team_can_neither_claim_nor_inspect_the_resources_of_anoth
     );
     let own = clouds.compare(&states[0]);
     assert!(own.results.iter().all(|result| result.resource_id.as_str() != "instance:of-b"));
-    assert!(failures(&own)[0].starts_with("instance:of-b does not exist"));
+    assert!(failures(&own)[0].starts_with("of-b does not exist"));
 }
 
 #[test]
