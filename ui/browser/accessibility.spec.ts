@@ -25,7 +25,7 @@ const PAGES = [
     "dashboards/system-overview",
   ],
   ...["capacity", "analysis", "analysis/changes", "analysis/doctor", "analysis/scorecard"],
-  ...["network", "kubernetes", "cost", "cluster", "nowhere"],
+  ...["network", "kubernetes", "cost", "findings", "cluster", "nowhere"],
   ...["maintenance", "rules", "silences", "scrape-jobs", "status-pages", "users", "agents"],
 ];
 

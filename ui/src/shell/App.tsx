@@ -36,6 +36,7 @@ const Explore = lazy(() => import("../pages/explore/Explore"));
 const Dashboards = lazy(() => import("../pages/dashboards/Dashboards"));
 const Dashboard = lazy(() => import("../pages/dashboards/Dashboard"));
 const Kubernetes = lazy(() => import("../pages/kubernetes/Kubernetes"));
+const Findings = lazy(() => import("../pages/findings/Findings"));
 const Cost = lazy(() => import("../pages/cost/Cost"));
 const Cluster = lazy(() => import("../pages/cluster/Cluster"));
 const Configuration = lazy(() => import("../pages/settings/Configuration"));
@@ -112,6 +113,7 @@ function Pages() {
             <Route path="/dashboards" component={Dashboards} />
             <Route path="/dashboards/:name">{({ name }) => <Dashboard name={decodeReserved(name)} />}</Route>
             <Route path="/kubernetes/:id?">{({ id }) => <Kubernetes cluster={id && decodeReserved(id)} />}</Route>
+            <Route path="/findings" component={Findings} />
             <Route path="/cost" component={Cost} />
             <Route path="/cluster" component={Cluster} />
             <Route path="/configuration" component={Configuration} />

@@ -66,6 +66,7 @@ const SECTIONS: Section[] = [
       { path: "/analysis/changes", name: "Changes" },
       { path: "/analysis/doctor", name: "Doctor" },
       { path: "/analysis/scorecard", name: "Scorecard", needs: "canReadAll" },
+      { path: "/findings", name: "Findings" },
       { path: "/capacity", name: "Capacity", hasData: hasCapacity },
       { path: "/cost", name: "Cost", hasData: hasCost },
     ],

@@ -18,12 +18,23 @@ interface Props extends EditorProps<ConfigObject> {
   /** True if the form has all keys. Otherwise the object keeps those that the form lacks. */
   isComplete?: boolean;
   nameHint?: string;
+  defaultName?: string;
   wide?: boolean;
   children: ReactNode;
 }
 
 /** The dialog that adds or edits an object. It has the fields for the name and the team. */
-export function ObjectForm({ kind, object, close, settings, isComplete, nameHint, wide, children }: Props) {
+export function ObjectForm({
+  kind,
+  object,
+  close,
+  settings,
+  isComplete,
+  nameHint,
+  defaultName,
+  wide,
+  children,
+}: Props) {
   const submit = async (field: ReadField, verbatim: ReadField) => {
     const body = {
       ...(object && !isComplete && settingsOf(object)),
@@ -36,7 +47,17 @@ export function ObjectForm({ kind, object, close, settings, isComplete, nameHint
   return (
     <Dialog title={object ? `Edit ${kind.noun} ${object.name}` : `Add ${kind.noun}`} close={close} wide={wide}>
       <Form action="Save" submit={submit}>
-        {!object && <TextField label="Name" name="name" hint={nameHint} required pattern=".*\S.*" maxLength={200} />}
+        {!object && (
+          <TextField
+            label="Name"
+            name="name"
+            hint={nameHint}
+            defaultValue={defaultName}
+            required
+            pattern=".*\S.*"
+            maxLength={200}
+          />
+        )}
         {children}
         <ScopeField scope={object?.scope} />
       </Form>

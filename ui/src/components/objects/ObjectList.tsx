@@ -16,13 +16,15 @@ interface Props<Listed, Settings> {
   Editor?: ComponentType<EditorProps<Settings>>;
   /** True if the list is the page's subject, and has its heading. Otherwise it is a card. */
   isPage?: boolean;
+  /** The heading of the team and file, for a kind that has an owner of its own. */
+  ownerHeading?: string;
 }
 
 /** A table of the objects of one kind. For another layout, use `useObjectActions`. */
 export function ObjectList<Listed extends ConfigObject, Settings extends ConfigObject = Listed>(
   props: Props<Listed, Settings>,
 ) {
-  const { kind, help, columns, Editor, isPage } = props;
+  const { kind, help, columns, Editor, isPage, ownerHeading = "Owner" } = props;
   const query = useObjects<Listed>(kind);
   const { addButton, addAsYaml, actions, dialog } = useObjectActions(kind, Editor);
   const title = capitalize(`${kind.noun}s`);
@@ -44,7 +46,7 @@ export function ObjectList<Listed extends ConfigObject, Settings extends ConfigO
       columns={[
         { name: "Name", cell: ({ name }) => <b>{name}</b> },
         ...columns,
-        { name: "Owner", cell: (object) => <Owner object={object} /> },
+        { name: ownerHeading, cell: (object) => <Owner object={object} /> },
         { name: "Actions", cell: actions },
       ]}
     />

@@ -9,6 +9,7 @@ import { ResourceLink } from "../../components/health";
 import { Card, Empty, Heading, Hint, QueryView, Select, StatList, Table, Warning } from "../../components/layout";
 import { RangeSelect, utcDay } from "../../components/RangeSelect";
 import { ResourceName } from "../../components/ResourceName";
+import { Statement } from "./Statement";
 
 const GROUPS = { owner: "By owner", service: "By service", account: "By account", resource: "By resource" };
 const TIME_RANGES = { "": "This month", 7: "Last 7 days", 30: "Last 30 days", 90: "Last 90 days" };
@@ -127,6 +128,7 @@ export default function Cost() {
         />
         {period.truncated && <Hint>Showing only the largest items. The totals include all items.</Hint>}
       </Card>
+      <Statement />
     </>
   );
   return (

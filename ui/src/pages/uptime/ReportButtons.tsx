@@ -1,8 +1,8 @@
 // Downloads or prints the node's report, which has a row for each resource and explains how uptime is counted.
 
 import { Download, Printer } from "lucide-react";
-import { ROOT, send } from "../../api/client";
-import { download } from "../../base/download";
+import { ROOT } from "../../api/client";
+import { downloadReport } from "../../api/reports";
 import { buildUrl, type QueryParams } from "../../base/url";
 import { TIME_ZONE } from "../../components/RangeSelect";
 import { runAction, showToast } from "../../components/toasts";
@@ -10,18 +10,10 @@ import type { ReportPeriod } from "./period";
 
 type Format = "html" | "csv";
 
-/** Excel needs a byte order mark to read a name such as "Büro" as UTF-8. */
-const BYTE_ORDER_MARK = "\ufeff";
-
 export function ReportButtons({ period, labels }: { period: ReportPeriod; labels: string }) {
   const terms: QueryParams = { ...period.terms, labels, time_zone: TIME_ZONE };
   const path = (format: Format) => buildUrl("/api/v1/uptime/report", { ...terms, format });
-  const save = async (format: Format) => {
-    const response = await send(path(format));
-    const fileName = `uptime-${period.value.replace(/\W+/g, "-")}.${format}`;
-    download(fileName, BYTE_ORDER_MARK + (await response.text()), `text/${format}`);
-    return { text: `Downloaded ${fileName}.` };
-  };
+  const save = (format: Format) => downloadReport(path(format), `uptime-${period.value.replace(/\W+/g, "-")}`, format);
   const print = () => {
     // The report may neither be framed nor run scripts, so this page opens its print dialog.
     const report = window.open(ROOT + path("html"));
