@@ -19,7 +19,7 @@ use model::{
     cost::{CostQuery, CostReport, Day, RETENTION_DAYS},
 };
 use raft::Consistency;
-use reports::statement::{Month, csv, has_bill, is_cluster, owner_tag};
+use reports::statement::{Month, csv, free_namespaces, has_bill, is_cluster, owner_tag};
 use tokio::task::{JoinError, spawn_blocking};
 
 use super::{MAX_CONCURRENT_SOURCES, share, visible_part};
@@ -132,6 +132,7 @@ fn build(api: &ApiState, first: Day, month: &Month, bills: &[Bill]) -> Statement
         let gaps = month.gap_of_bill(report).into_iter().chain(stale);
         notes.extend(gaps.map(|gap| format!("bill {name}: {gap}")));
     }
+    notes.extend(free_namespaces(&rows));
     let reports: Vec<_> = bills.iter().map(|bill| &bill.report).collect();
     for (cluster, gap) in month.gaps_of_clusters(&reports) {
         let is_known = scope.contains_id(api.shards(), &ResourceId::of_source(cluster))

@@ -9,7 +9,10 @@ mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use api_types::{cost::Statement, schema::name_of};
+use api_types::{
+    cost::{Statement, StatementKind, StatementRow},
+    schema::name_of,
+};
 use model::{
     ResourceSpec,
     cost::{CostQuery, CostReport, Day},
@@ -112,6 +115,16 @@ impl Month {
 
 fn machines(records: &BTreeMap<Day, ClusterDay>) -> impl Iterator<Item = &String> {
     records.values().flat_map(|record| record.requests.machines.keys())
+}
+
+/// Names the namespaces that have pods but no cost, which could be mistaken for unused ones.
+#[must_use]
+pub fn free_namespaces(rows: &[StatementRow]) -> Option<String> {
+    let free =
+        rows.iter().filter(|row| row.kind == StatementKind::Namespace && row.effective_cost == 0.0);
+    let names: BTreeSet<_> = free.map(|row| format!("{}/{}", row.cluster, row.namespace)).collect();
+    let names = Vec::from_iter(names).join(", ");
+    (!names.is_empty()).then(|| format!("pods in {names} cost nothing; check that they have requests, because usage is not charged"))
 }
 
 /// Renders a statement. Notes are rows of zero and there is no total, so that the sum of a column is the bill.

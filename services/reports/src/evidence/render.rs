@@ -13,7 +13,8 @@ use crate::csv_fields;
 /// About 20 printed pages. The CSV has all findings.
 const MAX_FINDINGS_ON_PAGE: usize = 300;
 /// A long detail would otherwise squeeze the other columns until their words break.
-const STYLE: &str = "<style>table { font-size: .85rem } td { min-width: 5em } td:first-child { width: 30% }</style>";
+const STYLE: &str = "<style>table { font-size: .85rem } th { overflow-wrap: normal } \
+                     section td { min-width: 6em } section td:first-child { width: 30% }</style>";
 
 /// Renders a row for each pair of control and evidence, followed by the records behind them.
 #[must_use]
@@ -31,7 +32,7 @@ pub fn csv(report: &EvidenceReport) -> String {
                 framework,
                 control,
                 &one.id,
-                &one.title,
+                &format!("Looked for: {}", one.title),
                 one.result.as_str(),
                 &one.detail,
             ]);
@@ -63,7 +64,7 @@ pub fn csv(report: &EvidenceReport) -> String {
 /// Renders the body of the HTML page, with that of the uptime report as an appendix.
 #[must_use]
 pub fn page(report: &EvidenceReport, uptime: &str) -> String {
-    let mut html = STYLE.to_owned();
+    let mut html = format!("{STYLE}<section>");
     for note in &report.notes {
         html += &format!("<p>{}</p>\n", escape_html(note));
     }
@@ -105,7 +106,7 @@ pub fn page(report: &EvidenceReport, uptime: &str) -> String {
     html += &table("Accounts", &[&["Name", "Detail"]], report.accounts.iter().map(cells));
     html +=
         &table("Verified audit logs", &[&["Log", "Detail"]], report.audit_logs.iter().map(cells));
-    html + "<h1>Uptime</h1>" + uptime
+    html + "</section><h1>Uptime</h1>" + uptime
 }
 
 /// Groups the topics by framework and control number.

@@ -1,4 +1,3 @@
-use api_types::cost::StatementRow;
 use model::{
     WallTime,
     cost::{Amounts, Consumer, Machine, MonthlyCharge, Requests},
@@ -86,6 +85,14 @@ fn the_rows_of_each_currency_add_up_to_the_cent() {
         let sum: f64 = rows.iter().filter(|row| row.currency == "USD").map(cents).sum();
         assert_eq!(sum, (f64::from(tenths_of_cents) / 10.0).round(), "{tenths_of_cents}");
     }
+}
+
+#[test]
+fn a_namespace_without_requests_is_named() {
+    let month = month(vec![("prod", sample(&[("a", 100), ("b", 0)]))]);
+    let rows = month.split("aws", "team", &[charge(Some("i-1"), 1, 8.0)]);
+    assert!(free_namespaces(&rows).unwrap().starts_with("pods in prod/b cost nothing"));
+    assert_eq!(free_namespaces(&rows[..1]), None);
 }
 
 #[test]
