@@ -276,6 +276,10 @@ fn poll_time(parent: &Resource, row: &Resource, resources: &ResourceView<'_>) ->
 
 /// Returns the id of the source that polls a network device or port.
 fn poller(row: &Resource) -> Option<&str> {
+    // A device from an inventory has its own check.
+    if row.spec.check.is_probed() {
+        return None;
+    }
     match (&row.identity.owner, row.spec.resource_type) {
         (Owner::Source(id), ResourceType::NetworkDevice | ResourceType::NetworkInterface) => {
             Some(id)

@@ -158,8 +158,12 @@ fn agent_name(row: &Resource) -> Option<&str> {
     row.id().as_str().strip_prefix("agent:").filter(|_| row.spec.check.kind() == "agent")
 }
 
+/// Returns the source that reports the health of a resource. A check that a source has declared runs without it.
 fn source_of(row: &Resource) -> Option<&str> {
-    if let Owner::Source(id) = &row.identity.owner { Some(id) } else { None }
+    match &row.identity.owner {
+        Owner::Source(id) if !row.spec.check.is_probed() => Some(id),
+        _ => None,
+    }
 }
 
 /// Returns the ids that a pod's built-in workload can have. Unlike [`Topology::workload_of`], it reads no resources.

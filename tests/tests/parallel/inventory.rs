@@ -60,7 +60,7 @@ async fn only_two_complete_lists_remove_a_resource_of_an_inventory() -> Result<(
     tokio::spawn(async move { axum::serve(listener, router).await });
 
     let token = tempfile::NamedTempFile::new()?;
-    std::fs::write(&token, "abc")?;
+    std::fs::write(&token, "Bearer abc\n")?;
     let source = json!({"inventory": {
         "name": "nb", "url": format!("http://{address}/devices"), "refresh": "1s", "bearer_token_file": token.path(),
         "templates": {"default": {"type": "HOST", "name": "${name}", "address": address.to_string()}},
@@ -70,6 +70,8 @@ async fn only_two_complete_lists_remove_a_resource_of_an_inventory() -> Result<(
     let mut node = Node::start(&config).await?;
     let client = node.client();
     source_becomes(&client, "HEALTHY", "").await?;
+    let impact = client.get("/api/v1/analysis/impact?resource_id=source:nb").await?.success()?;
+    ensure!(!impact.text.contains("inventory:nb:"), "checks need no source: {}", impact.text);
 
     let shorter = json!({"results": []});
     *responses.lock() = [Ok(shorter.clone()), Err(StatusCode::BAD_GATEWAY)].into();

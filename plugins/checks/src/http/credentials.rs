@@ -20,6 +20,8 @@ pub(super) async fn bearer(
 ) -> Result<HeaderValue, ProbeError> {
     let (path, text) = secrets.read_unchecked(secret, budget).await?;
     let token = std::str::from_utf8(&text).unwrap_or_default().trim();
+    // Some services, such as NetBox, show a new token with its scheme. A token itself has no space.
+    let token = token.strip_prefix("Bearer ").unwrap_or(token);
     let header = HeaderValue::from_str(&format!("Bearer {token}"));
     match header {
         Ok(mut header) if !token.is_empty() => {

@@ -272,6 +272,16 @@ fn semantics_30_a_result_from_an_agent_waits_for_one_check_of_it_unless_that_fai
 }
 
 #[test]
+fn a_device_with_its_own_check_is_not_polled_by_its_source() {
+    let mut row = declared("switch", one_chat().now);
+    row.identity.owner = Owner::Source("source:netbox".into());
+    let spec = Arc::make_mut(&mut row.spec);
+    spec.resource_type = ResourceType::NetworkDevice;
+    spec.check = CheckSpec::new("icmp", &json!({}), RunsOn::Anywhere);
+    assert_eq!(crate::health::poller(&row), None);
+}
+
+#[test]
 fn device_does_not_wait_for_its_source_but_a_host_behind_it_waits_for_one_poll() {
     let polled = |row: &mut Resource, resource_type| {
         row.identity.owner = Owner::Source(id("snmp").as_str().into());
