@@ -64,7 +64,7 @@ impl Kind for Event {
 
 impl Event {
     fn object(&self) -> Name {
-        let Involved { kind, namespace, name } = &self.involved_object;
+        let Involved { kind, namespace, name, .. } = &self.involved_object;
         Name::from_reference(kind, namespace.as_deref().filter(|name| !name.is_empty()), name)
     }
 
