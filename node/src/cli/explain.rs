@@ -51,7 +51,7 @@ enum TopicMetrics {
 
 /// The note on where to declare a source, and on the keys that its table omits.
 const DECLARED: &str = "Declare it under `sources:`. It also takes a `name`; resource keys such as `labels` and `interval` go next to \
- it.";
+ its kind.";
 
 /// Returns all topics, checks first.
 fn topics() -> impl Iterator<Item = Topic> {
