@@ -132,7 +132,13 @@ impl Filter {
         let mut by_rule = BTreeMap::<&str, Counts>::new();
         let mut page = BTreeMap::new();
         let mut has_more = false;
-        service.scan(&self.selector.clone().and(scope.selector()), &mut |item| {
+        let selector = self.selector.clone().and(scope.selector());
+        let now = api.shards().now();
+        if let Some(end) = service.pending_until(&selector).filter(|end| list.enabled && *end > now)
+        {
+            list.pending_seconds = end.since(now).as_duration().as_secs();
+        }
+        service.scan(&selector, &mut |item| {
             if !self.matches(&item, source.as_deref()) {
                 return;
             }

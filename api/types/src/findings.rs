@@ -131,6 +131,9 @@ pub struct FindingList {
     pub total: u64,
     /// The findings that match all filters other than `state`.
     pub counts: Counts,
+    /// The time until recent Kubernetes rollouts and imports are assessed; at most 25.
+    #[serde(default)]
+    pub pending_seconds: u64,
     /// All rules.
     pub rules: Vec<FindingRule>,
     /// The value of the parameter `continue` for the next page; null on the last one.

@@ -1,7 +1,7 @@
 //! `bellwether finding except`.
 
 use api_types::findings::State;
-use clap::{ArgGroup, Args};
+use clap::Args;
 use model::{Millis, ResourceId, WallTime};
 use serde_json::json;
 use sha2::{Digest, Sha256};
@@ -23,18 +23,17 @@ use crate::{
 
 /// `bellwether finding except`.
 #[derive(Debug, Args)]
-#[command(group(ArgGroup::new("target").required(true).multiple(true)))]
 pub struct ExceptArgs {
     /// Rule ID from `finding list`
     rule: String,
-    /// The resource whose findings are accepted
-    #[arg(value_name = "ID", group = "target")]
+    /// The resource whose findings are accepted [default: all]
+    #[arg(value_name = "ID")]
     resource: Option<ResourceId>,
     /// Labels of the resources, instead of one ID
-    #[arg(short = 'l', long, value_parser = selector, group = "target")]
+    #[arg(short = 'l', long, value_parser = selector)]
     selector: Option<String>,
     /// Only findings with this subject, such as one user of a cluster
-    #[arg(long, group = "target")]
+    #[arg(long)]
     subject: Option<String>,
     /// The person or team that is responsible
     #[arg(long)]

@@ -2,6 +2,8 @@
 //!
 //! Invariant: `--fail-on` succeeds only on current results.
 
+use std::time::Duration;
+
 use api_types::findings::{Counts, Finding, FindingList, MAX_PAGE_SIZE, Severity, State};
 use clap::Args;
 use model::ResourceId;
@@ -54,7 +56,13 @@ pub(super) async fn run(
     output: &Output,
 ) -> Result<Verdict, CliError> {
     short_names::resolve(args.resource.as_mut_slice(), client).await?;
-    let list = fetch(&args, client).await?;
+    let mut list = fetch(&args, client).await?;
+    // Only once, because a busy cluster always has recent changes.
+    if args.fail_on.is_some() && list.pending_seconds > 0 {
+        note(&format!("waiting {} s until recent changes are assessed", list.pending_seconds));
+        tokio::time::sleep(Duration::from_secs(list.pending_seconds)).await;
+        list = fetch(&args, client).await?;
+    }
     if !list.enabled {
         return Err(CliError::Failed(DISABLED.to_owned()));
     }

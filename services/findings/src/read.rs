@@ -10,7 +10,10 @@ use std::{
 
 use api_types::findings::{Finding, FindingException, State};
 use kit::findings::Verdict;
-use model::{HealthStatus, Labels, Owner, Resource, ResourceId, WallTime, selector::Selector};
+use model::{
+    HealthStatus, Labels, Millis, Owner, Resource, ResourceId, ResourceType, WallTime,
+    selector::Selector,
+};
 use series::Scope;
 
 use crate::{
@@ -20,6 +23,10 @@ use crate::{
     stored::{Entry, Origin, PARTS, Part, RESULTS, split_name},
 };
 
+/// A Kubernetes source assesses its cluster every 20 to 22 s, and storing the results takes another second.
+const KUBERNETES_DELAY: Millis = Millis::from_secs(25);
+/// A check that fails but reaches its target reports again within 30 s, and an agent's report takes 14 s more.
+const CONFIRMATION_TIMEOUT: Millis = Millis::from_secs(60);
 const UNDECODABLE: &str = "this node cannot decode the stored results; upgrade it";
 
 /// A finding that borrows its texts, because most are only counted.
@@ -157,6 +164,19 @@ impl Findings {
         own.map(|one| one.view.clone()).collect()
     }
 
+    /// Returns the time from which the findings of a scope include all rollouts and imports so far. Blocks the thread.
+    #[must_use]
+    pub fn pending_until(&self, scope: &Selector) -> Option<WallTime> {
+        let workloads = self.all_rows().filter(|row| {
+            matches!(row.spec.resource_type, ResourceType::Workload | ResourceType::KubernetesPod)
+                && scope.matches(&row.spec.labels)
+        });
+        let updated = workloads.map(|row| row.state.last_updated).max()?;
+        let imports = self.imports();
+        let latest = imports.all.iter().map(|import| import.imported_at).fold(updated, Ord::max);
+        Some(latest.min(self.shards.now()).plus(KUBERNETES_DELAY))
+    }
+
     /// Returns the reporters with stored results whose ids have this prefix.
     #[must_use]
     pub fn reporters(&self, prefix: &str) -> BTreeSet<ResourceId> {
@@ -226,7 +246,7 @@ impl Findings {
                 scope.equalities().map(|(key, value)| (key, value.into())).collect()
             }
             (Origin::Declaration(..), Some(row)) => {
-                stale = why_outdated(part, row);
+                stale = why_outdated(part, row, now);
                 row.spec.labels.clone()
             }
             (Origin::Declaration(..), None) => return,
@@ -274,9 +294,13 @@ impl Findings {
     }
 }
 
-fn why_outdated(part: &Part, reporter: &Resource) -> Option<&'static str> {
+fn why_outdated(part: &Part, reporter: &Resource, now: WallTime) -> Option<&'static str> {
     if part.origin != Origin::of(reporter) {
         return Some("the check or source has changed since the last assessment");
+    }
+    let due = reporter.state.health_since.plus(reporter.spec.interval).plus(CONFIRMATION_TIMEOUT);
+    if part.predates_failure(reporter) && now >= due {
+        return Some("nothing was assessed since the check or source became CRITICAL");
     }
     (reporter.status() == HealthStatus::Unknown).then_some("the check or source is UNKNOWN")
 }

@@ -5,7 +5,8 @@
 
 use kit::findings::Verdict;
 use model::{
-    Generation, Incarnation, Resource, ResourceId, WallTime, outcome::sanitize, selector::Selector,
+    Generation, HealthStatus, Incarnation, Resource, ResourceId, WallTime, outcome::sanitize,
+    selector::Selector,
 };
 use serde::{Deserialize, Serialize};
 use store::{Collection, Limits, Prefix};
@@ -53,6 +54,14 @@ pub(crate) struct Entry {
 pub(crate) struct Stale {
     pub(crate) reason: String,
     pub(crate) last_seen: WallTime,
+}
+
+impl Part {
+    /// Returns true if its reporter has become CRITICAL since, and so may have lost its target.
+    pub(crate) fn predates_failure(&self, reporter: &Resource) -> bool {
+        reporter.status() == HealthStatus::Critical
+            && self.assessed_at < reporter.state.health_since
+    }
 }
 
 impl Origin {

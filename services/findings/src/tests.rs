@@ -144,6 +144,32 @@ fn a_violation_retains_its_age_until_it_passes() {
 }
 
 #[tokio::test]
+async fn a_new_workload_is_pending_only_for_its_own_team() {
+    let Fixture(findings) = Fixture::new().await;
+    let before = findings.shards.now();
+    let mut spec = ResourceSpec::fed(id("web"), ResourceType::Workload, "web", "deployments");
+    spec.labels.insert("team", "a".into());
+    let registration = Registration { spec, owner: Owner::Api, precondition: Precondition::None };
+    findings.shards.declare(registration, None).await.unwrap();
+    assert!(findings.pending_until(&"team=a".parse().unwrap()) > Some(before));
+    assert_eq!(findings.pending_until(&"team=b".parse().unwrap()), None);
+}
+
+#[tokio::test]
+async fn a_pass_from_before_a_failure_is_stale_until_it_is_confirmed() {
+    let fixture = Fixture::new().await;
+    let shards = &fixture.0.shards;
+    let later = Millis::from_secs(1_800);
+    fixture.report(assessment(&[("a", Verdict::Pass)])).await;
+    let name = stored::part_name(&id(SOURCE), "keys");
+    let earlier = stored::Part { assessed_at: WallTime(0), ..PARTS.get(shards, &name).unwrap() };
+    fixture.0.write(vec![PARTS.put(&name, &earlier)]).await.unwrap();
+    assert_eq!(fixture.states_after(later), "a not_assessed, source:prod not_assessed");
+    fixture.report(assessment(&[("a", Verdict::Pass)])).await;
+    assert_eq!(fixture.states_after(later), "a pass");
+}
+
+#[tokio::test]
 async fn an_unchanged_assessment_writes_nothing() {
     let fixture = Fixture::new().await;
     let versions = || [PARTS.version(&fixture.0.shards), RESULTS.version(&fixture.0.shards)];

@@ -241,8 +241,10 @@ impl Findings {
         let mut changes = Merge { assessment, at, previous_at }.changes(name, &stored);
         // The next report comes within half of the validity, so renewing after a third leaves no gap.
         let earliest_end = part.valid_until.minus(Millis(assessment.valid_for.0 / 3));
+        let reporter = self.shards.local_resource(&part.reporter);
         let is_current = previous.is_some_and(|previous| {
             (earliest_end..=part.valid_until).contains(&previous.valid_until)
+                && !reporter.is_some_and(|row| previous.predates_failure(&row))
                 && Part { assessed_at: at, valid_until: part.valid_until, ..previous } == *part
         });
         if is_current && changes.is_empty() {

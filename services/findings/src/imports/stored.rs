@@ -30,7 +30,7 @@ pub struct Import {
     pub(super) name: String,
     /// The importer's selector. The import applies to no other resources.
     pub scope: Selector,
-    pub(super) imported_at: WallTime,
+    pub(crate) imported_at: WallTime,
     pub(super) expires_at: WallTime,
     pub(super) content: Content,
 }
