@@ -178,7 +178,8 @@ async fn kubernetes_quotas_are_forecast_and_headroom_counts_the_largest_node_and
 
 #[tokio::test(flavor = "multi_thread")]
 async fn token_with_a_selector_sees_only_its_own_resources_and_series() -> Result<()> {
-    let config = Config::new().shards(2).extra("auth: {}\nanalysis: {interval: 300ms}");
+    let config =
+        Config::new().shards(2).extra("auth: {}\nanalysis: {interval: 1s, cpu_percent: 100}");
     let node = Node::start(&config).await?;
     let token = node.token(&["admin", "--role", "admin"])?;
     let (admin, mut samples) = (node.client().with_token(&token)?, Message::default());

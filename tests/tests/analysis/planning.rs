@@ -16,7 +16,7 @@ const GIB: f64 = 1_073_741_824.0;
 async fn monthly_steps_are_growth_of_a_resource_and_of_a_query_and_a_scenario_scales_it()
 -> Result<()> {
     let settings = "history: {retention: 1y, late: 200d}\n\
-        analysis: {interval: 300ms, cpu_percent: 100, series: [{name: seats, expr: seats, limit: 100}]}";
+        analysis: {interval: 2s, cpu_percent: 100, series: [{name: seats, expr: seats, limit: 100}]}";
     let node = Node::start(&Config::new().shards(1).extra(settings)).await?;
     declare(&node, "db", json!({}), json!({})).await?;
     for selector in ["bellwether_resource_disk_usage_percent,resource_id=db", "seats"] {
