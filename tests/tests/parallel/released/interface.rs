@@ -116,6 +116,10 @@ fn field_breaks(old: &Value, now: &Value, key: &str, path: &str) -> Vec<String> 
         "pattern" if was == "^(declared|changed|transition|removed)$" => {
             is == "^(declared|changed|transition|removed|action)$"
         }
+        // The filter of recommendations accepts one more kind.
+        "pattern" if was == "^(failure|requests|waste)(,(failure|requests|waste))*$" => {
+            is == "^(failure|requests|size|waste)(,(failure|requests|size|waste))*$"
+        }
         // Duration patterns also accept `y` and `w`, which 0.2.0 did not.
         "pattern" => was.as_str().is_some_and(|was| {
             ["(d|h|m|s|ms)", "(ms|s|m|h|d)"]
