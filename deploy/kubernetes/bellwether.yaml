@@ -9,7 +9,7 @@ metadata:
   labels:
     app.kubernetes.io/name: bellwether
     app.kubernetes.io/instance: bellwether
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   maxUnavailable: 1
   selector:
@@ -27,7 +27,7 @@ metadata:
   labels:
     app.kubernetes.io/name: bellwether
     app.kubernetes.io/instance: bellwether
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
   annotations:
     # Client-side apply copies the object into an annotation, which is limited to 256 KiB.
     argocd.argoproj.io/sync-options: ServerSideApply=true
@@ -70,7 +70,7 @@ metadata:
   labels:
     app.kubernetes.io/name: bellwether
     app.kubernetes.io/instance: bellwether
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
   annotations:
     # Client-side apply copies the object into an annotation, which is limited to 256 KiB.
     argocd.argoproj.io/sync-options: ServerSideApply=true
@@ -107,7 +107,7 @@ metadata:
   labels:
     app.kubernetes.io/name: bellwether
     app.kubernetes.io/instance: bellwether
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
   annotations:
     argocd.argoproj.io/sync-wave: "-2"
     kubernetes.io/description: >-
@@ -128,7 +128,7 @@ metadata:
   labels:
     app.kubernetes.io/name: bellwether
     app.kubernetes.io/instance: bellwether
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   type: ClusterIP
   ipFamilyPolicy: PreferDualStack
@@ -148,7 +148,7 @@ metadata:
   labels:
     app.kubernetes.io/name: bellwether
     app.kubernetes.io/instance: bellwether
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   clusterIP: None
   ipFamilyPolicy: PreferDualStack
@@ -167,7 +167,7 @@ metadata:
   labels:
     app.kubernetes.io/name: bellwether
     app.kubernetes.io/instance: bellwether
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   replicas: 3
   serviceName: bellwether-peers
@@ -211,7 +211,7 @@ spec:
           value: /etc/bellwether-certs/$(POD_NAME).key
         - name: BELLWETHER_SERVER
           value: unix:/var/lib/bellwether
-        image: bellwether:0.3.0
+        image: bellwether:0.4.0
         imagePullPolicy: IfNotPresent
         lifecycle:
           preStop:
