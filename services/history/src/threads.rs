@@ -3,6 +3,7 @@
 use std::{io, thread, time::Duration};
 
 use parking_lot::Mutex;
+use rustix::process::{getpriority_process, setpriority_process};
 use tokio::{
     runtime::{Builder, Handle, Runtime},
     sync::Semaphore,
@@ -38,6 +39,8 @@ pub(crate) struct Threads {
 impl Threads {
     pub(crate) fn start() -> io::Result<Self> {
         let parallelism = thread::available_parallelism().map_or(2, usize::from).clamp(2, 8);
+        // An absolute value, because a thread inherits that of the thread that spawns it, so increments would add up.
+        let niceness = getpriority_process(None).unwrap_or(0) + NICENESS;
         let runtime = Builder::new_multi_thread()
             .enable_all()
             .thread_name("history")
@@ -47,9 +50,9 @@ impl Threads {
             .thread_keep_alive(Duration::from_secs(86_400))
             .thread_stack_size(promql::STACK_SIZE)
             // On Linux this affects only the calling thread.
-            .on_thread_start(|| {
+            .on_thread_start(move || {
                 if cfg!(target_os = "linux") {
-                    let _ = rustix::process::nice(NICENESS);
+                    let _ = setpriority_process(None, niceness);
                 }
             })
             .build()?;
@@ -132,5 +135,20 @@ impl Threads {
 impl Drop for Threads {
     fn drop(&mut self) {
         self.shut_down();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_blocking_thread_has_the_priority_of_the_worker_that_spawns_it() {
+        let niceness = || getpriority_process(None).unwrap();
+        let threads = Threads::start().unwrap();
+        let difference = threads.block_on(async move {
+            tokio::task::spawn_blocking(niceness).await.unwrap() - niceness()
+        });
+        assert_eq!(difference, Some(0));
     }
 }
