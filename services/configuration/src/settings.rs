@@ -281,9 +281,10 @@ fn catalog(
 ) -> Catalog {
     let mut catalog = Catalog::decode(root, problems, dashboard::validate);
     for (name, profile, scope) in history.jobs_with_profile() {
-        if profile != profiles::AUTO
-            && let Err(reason) = catalog.find(scope, profile)
-        {
+        if profile == profiles::AUTO {
+            // The first use decodes them, which takes 0.2 s. Later, that would block a thread of the async runtime.
+            let _ = profiles::shipped::all();
+        } else if let Err(reason) = catalog.find(scope, profile) {
             let jobs = kind::SCRAPE_JOBS;
             let index = jobs
                 .items(document)

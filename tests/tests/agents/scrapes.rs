@@ -186,10 +186,13 @@ async fn a_team_scrapes_only_its_own_hosts_and_within_its_quota() -> Result<()> 
 
     let draft = json!({"type": "ENDPOINT", "name": "site", "labels": {"team": "shop"}, "probe_agent": "web2",
         "check": {"http": {"url": format!("{}/metrics", exporter.url)}}});
-    let found = shop
-        .send(Method::POST, "/api/v1/checks/exporter", &[], Some(draft.to_string()))
-        .await?
-        .json();
+    // The first request decodes the shipped profiles, which can exceed its timeout in a development build.
+    let found = eventually("the exporter is scraped", TIMEOUT, async || {
+        let body = Some(draft.to_string());
+        shop.send(Method::POST, "/api/v1/checks/exporter", &[], body).await?.success()
+    })
+    .await?
+    .json();
     assert_eq!(
         [&found["job"]["profile"], &found["job"]["scope"]],
         ["nginx", "team=shop"],
