@@ -10,9 +10,12 @@ mod reference;
 mod resize;
 mod scale;
 
+use std::time::Duration;
+
 use futures_util::future::BoxFuture;
 use hyper::StatusCode;
 use kit::action::{ActionError, ActionKind, Call, Executor, Plan, ownership::CALL_LABEL};
+use model::Backoff;
 
 use self::{
     api::Api,
@@ -26,7 +29,10 @@ use crate::access::Access;
 pub const ACTION: ActionKind = ActionKind::of::<Action>();
 
 /// A request that ends in 409 Conflict has changed nothing, so it is planned and sent again.
-const MAX_CONFLICTS: usize = 3;
+///
+/// A controller updates a workload's status several times after each change, and each update is a conflict. The delays
+/// outlast such a burst: seven attempts take 3 s of an action's default timeout of 30 s.
+const CONFLICT_BACKOFF: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(2));
 
 impl Executor for Action {
     fn prepare<'a>(&'a self, call: &'a Call) -> BoxFuture<'a, Result<Plan, String>> {
@@ -66,7 +72,7 @@ impl Action {
     /// Plans the change from the current object, and sends it. Without a stored plan, this is a server-side dry run.
     async fn submit(&self, call: &Call, stored: Option<&Plan>) -> Result<Plan, ActionError> {
         let (api, reference) = self.connect(call).await.map_err(ActionError::Failed)?;
-        let mut conflicts = 0;
+        let mut backoff = CONFLICT_BACKOFF;
         loop {
             let Change { plan, request } =
                 self.change(&api, &reference, call).await.map_err(ActionError::Failed)?;
@@ -81,10 +87,10 @@ impl Action {
             if status.is_success() {
                 return Ok(plan);
             }
-            conflicts += 1;
-            if status != StatusCode::CONFLICT || conflicts == MAX_CONFLICTS {
+            if status != StatusCode::CONFLICT || backoff.is_at_max() {
                 return Err(request.error(status, &body));
             }
+            tokio::time::sleep(backoff.next_delay()).await;
         }
     }
 
