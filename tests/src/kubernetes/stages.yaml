@@ -22,7 +22,8 @@ spec:
       {{ end }}
       addresses:
       - { type: InternalIP, address: {{ NodeIP | Quote }} }
-      - { type: Hostname, address: {{ .metadata.name | Quote }} }
+      # The API server would look up the node's name in the machine's DNS. It refuses to proxy to this one.
+      - { type: Hostname, address: localhost }
       capacity: { cpu: "8", memory: 32Gi, pods: "110" }
       allocatable: { cpu: "8", memory: 32Gi, pods: "110" }
       nodeInfo:

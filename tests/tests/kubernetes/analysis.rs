@@ -3,7 +3,7 @@
 use anyhow::{Result, ensure};
 use bellwether_tests::{
     Config, Node, eventually,
-    history::now,
+    history::{Api, now},
     kubernetes::{
         User,
         objects::{deployment, namespace},
@@ -38,6 +38,13 @@ async fn integration_kubernetes_a_workload_is_down_with_its_only_node_and_its_ro
         .await
     };
     until("impact?node=n1", &["deployment:test:shop:web", "0 of 2 members left"]).await?;
+    // A change is found only if the history has the value before it.
+    let history = Api::at(&node.address());
+    for query in
+        ["max(bellwether_resource_desired_replicas) == 2", "count(kube_pod_container_info)"]
+    {
+        eventually(query, WAIT_TIMEOUT, async || history.value(query).await).await?;
+    }
 
     let causes = format!("causes?resource_id=deployment:test:shop:web&from={}", WallTime(now()));
     web["spec"]["replicas"] = 3.into();
