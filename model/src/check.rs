@@ -1,6 +1,8 @@
 //! The check of a resource: a kind and its JSON document.
 //!
-//! Invariant: this module knows no specific kind. A version without a kind preserves checks of that kind unchanged.
+//! Invariant: this file knows no specific kind. A version without a kind preserves checks of that kind unchanged.
+
+pub mod additions;
 
 use std::{fmt, sync::OnceLock};
 
@@ -19,18 +21,6 @@ use crate::{
 const DOCUMENT_RULES: u32 = 3;
 /// First rules version whose nodes support resources fed by sources.
 const FEED_RULES: u32 = 4;
-/// First rules version whose nodes know [`SECRET_KEYS`]. Older ones would run the check without them.
-pub(crate) const SECRET_KEY_RULES: u32 = 8;
-/// The keys that name a secret instead of a certificate or credentials file, as they appear in JSON text.
-const SECRET_KEYS: [&str; 7] = [
-    r#""ca_secret":"#,
-    r#""cert_secret":"#,
-    r#""key_secret":"#,
-    r#""client_cert_secret":"#,
-    r#""client_key_secret":"#,
-    r#""credentials_secret":"#,
-    r#""kubeconfig_secret":"#,
-];
 /// The check kind of resources that a source feeds. Only sources can declare it.
 pub(crate) const SOURCE: &str = "source";
 
@@ -185,17 +175,12 @@ impl CheckSpec {
     #[must_use]
     pub fn readable_since(&self) -> u32 {
         match StoredCheck::from(self.clone()) {
-            _ if self.has_secret_key() => SECRET_KEY_RULES,
+            _ if self.has_addition() => additions::ADDITION_RULES,
             _ if self.heartbeat().is_some() => HEARTBEAT_RULES,
             _ if self.feed().is_some() => FEED_RULES,
             StoredCheck::Document(_) => DOCUMENT_RULES,
             _ => 1,
         }
-    }
-
-    /// Returns true if the document has one of [`SECRET_KEYS`] at any depth. Quotes inside values are escaped.
-    pub(crate) fn has_secret_key(&self) -> bool {
-        SECRET_KEYS.iter().any(|key| self.document.contains(*key))
     }
 
     pub(crate) fn into_parts(self) -> (Box<str>, Box<str>, RunsOn) {

@@ -157,8 +157,8 @@ impl ResourceSpec {
         if self.skips_confirmation {
             return CONFIRM_RULES;
         }
-        if self.check.has_secret_key() {
-            return crate::check::SECRET_KEY_RULES;
+        if self.check.has_addition() {
+            return crate::check::additions::ADDITION_RULES;
         }
         if !self.depends_on_any.is_empty() {
             return REDUNDANT_PARENT_RULES;

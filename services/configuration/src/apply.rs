@@ -8,7 +8,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use api_types::config::{AppliedView, NodeState, NodeView};
 use config::applied::{self, Applied, OtherSections};
-use model::{decode::Problem, spec::Origin};
+use model::{check::additions::has_path, decode::Problem, spec::Origin};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -38,6 +38,13 @@ const FIRST_ALERTS_KEYS: [&str; 9] = [
     "route",
     "schedules",
     "time_intervals",
+];
+
+/// The keys that version 0.3.0 did not accept within its sections, apart from those for credentials.
+const LATER_KEYS: [&str; 3] = [
+    "alerts.receivers.jira_configs|scope|twilio_configs",
+    "alerts.schedules.scope|time_intervals",
+    "defaults.confirm",
 ];
 
 /// The options of `config apply` and `config rollback`.
@@ -158,6 +165,7 @@ pub(crate) fn needs_upgrade(build: &Build, settings: &Value) -> bool {
         has_new_key |= new.any(|key| mapping.values.contains_key(&key));
     });
     has_new_key
+        || LATER_KEYS.iter().any(|path| has_path(settings, path))
         || keys(settings).iter().any(|key| !["alerts", "defaults"].contains(&key.as_str()))
         || keys(&settings["alerts"]).iter().any(|key| !FIRST_ALERTS_KEYS.contains(&key.as_str()))
 }
@@ -448,4 +456,19 @@ pub(crate) fn reject_new_errors(
         "nothing was changed, because this would break {}",
         others.join("; ")
     )))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::BUILD;
+
+    #[test]
+    fn a_receiver_that_an_older_leader_could_not_notify_needs_the_upgrade() {
+        for (key, is_new) in [("slack_configs", false), ("twilio_configs", true)] {
+            let receivers = json!([{"name": "a"}, {"name": "b", key: [{}]}]);
+            let settings = json!({"alerts": {"receivers": receivers}});
+            assert_eq!(needs_upgrade(&BUILD, &settings), is_new, "{key}");
+        }
+    }
 }

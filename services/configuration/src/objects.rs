@@ -324,10 +324,7 @@ impl Configuration {
         kind.items_mut(&mut wrapped).push(document.clone());
         let is_too_old = self.shards().rules_version() < model::agent::AGENT_RULES;
         if !self.is_upgraded()
-            && (kind != kind::RECEIVERS
-                || is_too_old
-                || !document[Scope::KEY.name].is_null()
-                || needs_upgrade(self.0.build, &wrapped))
+            && (kind != kind::RECEIVERS || is_too_old || needs_upgrade(self.0.build, &wrapped))
         {
             return Err(Error::older_nodes(&format!("this {} from the API", kind.noun)));
         }

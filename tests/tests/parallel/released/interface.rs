@@ -13,6 +13,7 @@ use bellwether_tests::{
     Config, Method, Node, eventually, oracle,
     receiver::{Receiver, Reply},
 };
+use model::{CheckSpec, check::RunsOn};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -233,6 +234,49 @@ fn the_comparisons_find_removals_and_allow_additions() {
     let help = "      --limit\n          [default: 100, or all]\n";
     assert!(has_option(help, "--limit by default 100"));
     assert!(!has_option(help, "--limit by default 10"));
+}
+
+/// Returns a document for each key and each value that only the schema `now` has.
+fn additions(old: &Value, now: &Value) -> Vec<Value> {
+    let mut found = Vec::new();
+    for (key, schema) in now["properties"].as_object().into_iter().flatten() {
+        let values = match &old["properties"][key] {
+            Value::Null => vec![json!(true)],
+            previous => additions(previous, schema),
+        };
+        found.extend(values.into_iter().map(|value| json!({key: value})));
+    }
+    if let Some((old, now)) = old["enum"].as_array().zip(now["enum"].as_array()) {
+        found.extend(now.iter().filter(|value| !old.contains(value)).cloned());
+    }
+    if let Some(items) = now.get("items") {
+        found.extend(additions(&old["items"], items).into_iter().map(|item| json!([item])));
+    }
+    for (index, schema) in now["anyOf"].as_array().into_iter().flatten().enumerate() {
+        found.extend(additions(&old["anyOf"][index], schema));
+    }
+    found
+}
+
+#[test]
+fn a_check_that_0_3_0_cannot_run_needs_later_rules() -> Result<()> {
+    const RULES_OF_0_3_0: u32 = 7;
+    let old: Value = serde_json::from_str(&read("0.3.0", "config.schema.json")?)?;
+    let now = configuration_schema(&Node::prepare(&Config::new())?)?;
+    for pointer in ["/properties/resources/items/properties/check", "/properties/sources/items"] {
+        let (old, now) = old.pointer(pointer).zip(now.pointer(pointer)).context(pointer)?;
+        let added = additions(old, now);
+        ensure!(!added.is_empty(), "{pointer} has no additions");
+        for (kind, document) in added.iter().filter_map(Value::as_object).flatten() {
+            let rules = CheckSpec::new(kind, document, RunsOn::Anywhere).readable_since();
+            // `confirm` is a key of the resource.
+            ensure!(
+                rules > RULES_OF_0_3_0 || kind == "confirm",
+                "list {kind}: {document} in model/src/check/additions.rs"
+            );
+        }
+    }
+    Ok(())
 }
 
 #[test]

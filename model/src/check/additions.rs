@@ -1,0 +1,81 @@
+//! The kinds, keys and values of checks that version 0.3.0 does not know.
+//!
+//! Invariant: such a check is not stored while that version can lead its shard, because it would not run there, or would
+//! run without the key. `tests/tests/parallel/released/interface.rs` compares this list with that version's schema.
+
+use serde_json::Value;
+
+use super::CheckSpec;
+
+/// First rules version whose nodes know all that is listed here.
+pub(crate) const ADDITION_RULES: u32 = 8;
+const KINDS: [&str; 3] = ["inventory", "log", "profiles"];
+/// The keys that name a secret instead of a certificate or credentials file, as they appear in JSON text at any depth.
+const SECRET_KEYS: [&str; 7] = [
+    r#""ca_secret":"#,
+    r#""cert_secret":"#,
+    r#""key_secret":"#,
+    r#""client_cert_secret":"#,
+    r#""client_key_secret":"#,
+    r#""credentials_secret":"#,
+    r#""kubeconfig_secret":"#,
+];
+
+/// Returns the additions to a kind, in the form of [`has_path`].
+fn paths(kind: &str) -> &'static [&'static str] {
+    match kind {
+        "aws" | "azure" | "google" => &[
+            "services",
+            "kinds.nats|services|subnets|vpns",
+            "metrics.only.dropped_packets_per_sec|port_allocation_errors_per_sec",
+        ],
+        "docker" => &["optional|required|rules"],
+        "domain" => &["registrar"],
+        "gpu" => &["ignore_xids"],
+        "host" => &["ignore"],
+        "kafka" => &["ignore_stalls"],
+        "mysql" => &[
+            "replicas",
+            "rules.commits_hang|connection_limits|corruption|group_member|group_quorum|query_failed|read_only",
+            "rules.rejected_logins|rejected_writes|replica_missing|semi_sync|sequences|server_limits",
+        ],
+        "ntp" => &["max_root_distance"],
+        "postgres" => &[
+            "replicas",
+            "rules.connection_limits|corruption|pool_wait|query_failed|rejected_logins|replica_missing",
+            "rules.server_limits|slot_lag|subscription",
+        ],
+        "redis" => &[
+            "replicas",
+            "rules.commits_hang|read_only|rejected_logins|replica_missing|sentinel_failover|slow_save",
+        ],
+        "snmp" => {
+            &["ignore_faults", "profiles.sensors.minimum", "profiles.states.bits|count|per_port"]
+        }
+        "systemd" => &["allow_stopped"],
+        _ => &[],
+    }
+}
+
+impl CheckSpec {
+    pub(crate) fn has_addition(&self) -> bool {
+        KINDS.contains(&self.kind())
+            || SECRET_KEYS.iter().any(|key| self.document.contains(*key))
+            || paths(self.kind()).iter().any(|path| has_path(&self.document(), path))
+    }
+}
+
+/// Returns true if a document has a path of keys, such as `rules.a|b`, in any item of its lists. The last part has
+/// alternatives, and also matches a string value.
+#[must_use]
+pub fn has_path(document: &Value, path: &str) -> bool {
+    if let Value::Array(items) = document {
+        return items.iter().any(|item| has_path(item, path));
+    }
+    match path.split_once('.') {
+        Some((key, rest)) => has_path(&document[key], rest),
+        None => {
+            path.split('|').any(|name| document.as_str() == Some(name) || !document[name].is_null())
+        }
+    }
+}
