@@ -74,6 +74,7 @@ pub(crate) struct Groups {
     watermark_writer: watermark_writer::WatermarkWriter,
     disk_space: Option<Arc<DiskSpace>>,
     disk_monitor: DiskMonitor,
+    pub(crate) data_dir: Option<PathBuf>,
     _lock: Option<DirectoryLock>,
 }
 
@@ -144,6 +145,7 @@ impl Groups {
             watermark_writer: watermark_state,
             disk_space: space,
             disk_monitor,
+            data_dir: options.data_dir.clone(),
             _lock: lock,
         };
         let bootstrapped = opened.bootstrap().await;

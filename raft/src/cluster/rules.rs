@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use model::{ResourceSpec, health::RULES};
 use tokio::time::sleep;
-use tracing::{debug, info};
+use tracing::{debug, info, warn};
 
 use super::ClusterManager;
-use crate::{base::error::ProposeError, command::Command, group::Group};
+use crate::{base::error::ProposeError, command::Command, group::Group, store::identity::Identity};
 
 /// Interval at which the other nodes' versions are polled.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
@@ -18,7 +18,20 @@ impl ClusterManager {
     pub(crate) async fn raise_rules(&self) {
         while !self.groups.is_closing() && self.old_rules().next().is_some() {
             self.raise_once().await;
+            self.reject_older_versions();
             sleep(POLL_INTERVAL).await;
+        }
+        self.reject_older_versions();
+    }
+
+    /// Marks the data directory once any group has the newest rules. After a failure, the next start retries.
+    fn reject_older_versions(&self) {
+        if self.old_rules().count() < self.groups.all.len()
+            && !self.groups.is_closing()
+            && let Some(directory) = &self.groups.data_dir
+            && let Err(error) = Identity::finish_upgrade(directory)
+        {
+            warn!(%error, "cannot mark the data directory as upgraded; do not start an older version on it");
         }
     }
 

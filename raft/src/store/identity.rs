@@ -14,9 +14,11 @@ use uuid::Uuid;
 use super::permissions;
 use crate::{base::error::OpenError, command::BOOTSTRAP_NODE};
 
-/// The data directory format that this version writes. Format 1, from version 0.1.0, is upgraded on the first start,
-/// after which that version can no longer read it.
-const FORMAT: u32 = 2;
+/// The data directory format that this version writes.
+const FORMAT: u32 = 3;
+/// The format of versions 0.2.0 and 0.3.0. It stays until all nodes are upgraded, so that a node can go back until then.
+/// Format 1, from version 0.1.0, is upgraded to it on the first start.
+const MIXED_FORMAT: u32 = 2;
 const NAME: &str = "CLUSTER";
 /// The lock file, held by the running node.
 pub(crate) const LOCK: &str = "LOCK";
@@ -85,9 +87,15 @@ impl Identity {
         }
     }
 
-    /// Returns the identity in the current format, or `None` if it already is.
+    /// Returns the identity in a format that this version can run on, or `None` if it already is.
     pub(crate) fn upgraded(&self) -> Option<Self> {
-        (self.format < FORMAT).then(|| Self { format: FORMAT, ..self.clone() })
+        (self.format < MIXED_FORMAT).then(|| Self { format: MIXED_FORMAT, ..self.clone() })
+    }
+
+    /// Makes older versions reject a directory. They do not check its rules version, and would misread its log.
+    pub(crate) fn finish_upgrade(directory: &Path) -> Result<(), OpenError> {
+        let older = Self::read(directory)?.filter(|identity| identity.format < FORMAT);
+        older.map_or(Ok(()), |older| Self { format: FORMAT, ..older }.write(directory))
     }
 
     /// Returns the identity marked as bootstrapped.
@@ -236,6 +244,17 @@ mod tests {
         assert!(matches!(Identity::read(path), Err(OpenError::NewerFormat { found: 99, .. })));
         fs::write(path.join(NAME), "{").unwrap();
         assert!(matches!(Identity::read(path), Err(OpenError::Corrupt(_))));
+    }
+
+    #[test]
+    fn the_previous_version_can_open_a_directory_until_the_upgrade_is_finished() {
+        let directory = tempfile::tempdir().unwrap();
+        let current = Identity::bootstrap("home", 16, Uuid::from_u128(7)).as_bootstrapped();
+        let previous = Identity { format: 2, ..current.clone() };
+        assert_eq!(previous.upgraded(), None);
+        previous.write(directory.path()).unwrap();
+        Identity::finish_upgrade(directory.path()).unwrap();
+        assert_eq!(Identity::read(directory.path()).unwrap(), Some(current));
     }
 
     #[test]

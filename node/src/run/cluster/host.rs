@@ -9,6 +9,9 @@ use raft::{CertIdentity, NodeStanding, Rejection, Shards};
 
 use super::lost::LostMembers;
 
+/// The versions that cannot read a log with [`raft::CONFIG_RULES`]. Version 0.2.0 reports itself as 0.1.0.
+const OLDER_VERSIONS: [&str; 2] = ["0.1.0", "0.3.0"];
+
 /// Builds the peer request handlers of a cluster member.
 pub(super) fn host(shards: &Shards, name: &str, replaces: bool) -> Host {
     let (answering, admitting, barring) = (shards.clone(), shards.clone(), shards.clone());
@@ -50,6 +53,12 @@ async fn join(
     }
     let Joining { key, member, facts, .. } = request;
     let name = facts.name.clone();
+    if shards.rules_version() >= raft::CONFIG_RULES && OLDER_VERSIONS.contains(&&*facts.version) {
+        return Outcome::Rejected(format!(
+            "{name} runs version {}, which cannot read the data of this cluster; upgrade it",
+            facts.version
+        ));
+    }
     let mut admitted = shards.admit_node(key.clone(), facts.clone(), certificate.clone()).await;
     if let Ok(Err(Rejection::NodeNameTaken(_, previous))) = &admitted
         && lost_members.auto_replace
@@ -121,6 +130,9 @@ mod tests {
         // A node that missed the response retries, and is not a voter yet.
         let facts = NodeDescription { name: "n2".to_owned(), ..NodeDescription::default() };
         let fresh = Joining { key: "k2".to_owned(), member: false, facts, ..known };
+        let mut older = fresh.clone();
+        "0.3.0".clone_into(&mut older.facts.version);
+        assert_eq!(try_join(&shards, older).await, None, "it could not read the log");
         assert_eq!(try_join(&shards, fresh.clone()).await, Some(NodeId(2)));
         assert_eq!(try_join(&shards, fresh).await, Some(NodeId(2)));
         shards.close().await;
