@@ -4,6 +4,7 @@ mod actions;
 mod agents;
 mod alerts;
 mod bit_flip;
+mod broken_link;
 pub(crate) mod broker;
 mod clock;
 mod clouds;
@@ -61,6 +62,8 @@ pub const ALL: &[Scenario] = &[
     partition::PARTITION,
     partition::RING,
     one_way::ONE_WAY,
+    broken_link::PEER_LINK,
+    broken_link::UPLINK,
     links::LINKS,
     links::LINKS_OF_FIVE,
     loss::LOSS,

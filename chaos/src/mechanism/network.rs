@@ -133,7 +133,7 @@ impl Network {
     ///
     /// Fails if the kernel rejects the change.
     pub fn heal(&self) -> Result<()> {
-        (0..self.nodes).try_for_each(|n| self.nft(n, "flush chain inet cut input"))
+        (0..self.nodes).try_for_each(|n| self.set_rules(n, &[]))
     }
 
     /// Returns the number of packets that a node's rules have dropped.

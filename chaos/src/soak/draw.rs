@@ -12,7 +12,7 @@ use crate::{
 
 /// The scenarios to draw from. Packet loss, reordering and delay are excluded, because they allow any number of leader
 /// changes, which invariant **M** would reject.
-const FAULTS: [&str; 8] = [
+const FAULTS: [&str; 10] = [
     "leader-kill",
     "follower-kill",
     "planned",
@@ -21,6 +21,8 @@ const FAULTS: [&str; 8] = [
     "partition",
     "ring",
     "one-way",
+    "peer-link",
+    "uplink",
 ];
 /// The scenarios that stop a process.
 const RESTARTING: [&str; 3] = ["leader-kill", "follower-kill", "planned"];

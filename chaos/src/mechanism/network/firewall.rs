@@ -5,6 +5,7 @@
 use std::net::IpAddr;
 
 use anyhow::Result;
+use harness::config::ListenAddresses;
 
 use super::{Network, run_tool};
 use crate::history::LinkFault;
@@ -37,8 +38,10 @@ impl Rule {
     fn commands(&self) -> Vec<String> {
         let address = self.address;
         let ports = self.port.map_or_else(|| "1-65535".to_owned(), |port| port.to_string());
-        let inbound = format!("input ip saddr {address} tcp sport {ports}");
-        let outbound = format!("output ip daddr {address} tcp dport {ports}");
+        // The harness keeps its access to the API of a node that cannot connect to it.
+        let api = ListenAddresses::default_ports(address).http.port();
+        let inbound = format!("input ip saddr {address} tcp sport {ports} tcp dport != {api}");
+        let outbound = format!("output ip daddr {address} tcp dport {ports} tcp sport != {api}");
         let add = |packets: &str, verdict: &str| {
             format!("add rule inet cut {packets} counter name dropped {verdict}")
         };
