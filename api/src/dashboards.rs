@@ -198,6 +198,12 @@ pub(crate) async fn put_dashboard(
     let mut dashboard = read(&body)?;
     let previous = check_write(&api, &name, true).await?;
     dashboard.scope = editor(&api).scope_for(&body, previous)?;
+    // A node of version 0.3.0 would drop the scope when it saves the dashboard.
+    if !dashboard.scope.is_all() && api.shards().rules_version() < raft::CONFIG_RULES {
+        let detail =
+            "a dashboard with a scope needs this version on every node; finish the upgrade first";
+        return Err(ApiError::new(Kind::Conflict, detail));
+    }
     let version = DASHBOARDS.put(&api, &name, (&expected, &body), &dashboard).await?;
     Ok(respond(name, &dashboard, &Owner::Api(version)))
 }

@@ -100,6 +100,12 @@ impl ErrorResponse {
         if problem.r#type.ends_with(":approval-required") {
             detail.push_str("\nwith --wait-for-approval, the command waits and repeats it for you");
         }
+        if [":unknown-path", ":method-not-allowed"].iter().any(|end| problem.r#type.ends_with(end))
+        {
+            detail.push_str(
+                "\nif --server is correct, the node is too old for this command; upgrade it",
+            );
+        }
         if let Some(delay) =
             retry_after.and_then(|text| parse_retry_after(text, crate::text::now()))
         {
@@ -131,6 +137,9 @@ mod tests {
             rejection.to_string(),
             "no quorum\nretry in 1 s\nfor details, search the node's log for request r1"
         );
+        let body = br#"{"type":"urn:bellwether:problem:unknown-path","detail":"no such path"}"#;
+        let rejection = ErrorResponse::read(StatusCode::NOT_FOUND, None, body);
+        assert!(rejection.to_string().ends_with("upgrade it"));
         let rejection = ErrorResponse::read(StatusCode::NOT_FOUND, None, b"<html>");
         assert!(rejection.to_string().contains("is this a Bellwether node?"));
     }

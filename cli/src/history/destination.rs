@@ -6,7 +6,6 @@ use std::cell::Cell;
 
 use api_types::history_import::ImportedView;
 use model::WallTime;
-use reqwest::StatusCode;
 use serde::{Deserialize, Serialize};
 use series::{Batch, Datum};
 use wire::remote_write::Message;
@@ -189,9 +188,6 @@ async fn post(client: &Client, query: &Query, body: &[u8]) -> Result<ImportedVie
     let response = client.post_samples(&PATH, query, body).await.map_err(|error| match &error {
         CliError::Unreachable(_) => Failure::Transient(error),
         CliError::Api(response) if is_transient(response.status) => Failure::Transient(error),
-        CliError::Api(response) if response.status == StatusCode::NOT_FOUND => {
-            permanent(format!("{error}\nthis node cannot import history; upgrade it"))
-        }
         _ => Failure::Permanent(error),
     })?;
     // Strict, because a missing count of rejections must not read as zero.
