@@ -8,6 +8,7 @@ mod exporters;
 mod gaps;
 mod judge;
 mod run;
+mod selection;
 mod targets;
 mod tracked;
 
@@ -179,6 +180,7 @@ impl Evaluator {
             started: *self.started.get_or_insert(inputs.at),
             is_refresh: self.until_refresh == Millis(0),
         };
+        context.targets.exclude_others(&self.plan, inputs)?;
         context.targets.add_pushed(&self.plan, inputs)?;
         for run in &mut self.runs {
             run.query(&context)?;

@@ -26,7 +26,7 @@ pub struct Plan {
 }
 
 /// One profile within one scope.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Application {
     pub(crate) profile: Arc<Profile>,
     pub(crate) scope: Scope,
@@ -34,6 +34,8 @@ pub(crate) struct Application {
     pub(crate) jobs: BTreeSet<String>,
     /// True if it applies to all series in the scope.
     pub(crate) is_pushed: bool,
+    /// The same profile in narrower scopes. With `is_pushed`, what they monitor gets no second resource.
+    pub(crate) narrower: Vec<Self>,
     /// A later one wins.
     pub(crate) adjustments: Vec<Arc<Adjustment>>,
     pub(crate) feed: String,
@@ -76,7 +78,18 @@ impl Catalog {
             application.is_pushed |= job.is_none();
             application.jobs.extend(job.cloned());
         }
-        all.into_values().collect()
+        let with_narrower = |wide: &Application| {
+            let is_narrower = |other: &&Application| {
+                wide.is_pushed
+                    && wide.scope.contains(&other.scope)
+                    && !other.scope.contains(&wide.scope)
+            };
+            Application {
+                narrower: all.values().filter(is_narrower).cloned().collect(),
+                ..wide.clone()
+            }
+        };
+        all.values().map(with_narrower).collect()
     }
 
     pub(crate) fn application(&self, profile: &Arc<Profile>, scope: &Scope) -> Application {
@@ -89,6 +102,7 @@ impl Catalog {
             scope: scope.clone(),
             jobs: BTreeSet::new(),
             is_pushed: false,
+            narrower: Vec::new(),
             adjustments,
             feed: qualified(SOURCE, scope),
             prefix: qualified(&profile.name, scope),

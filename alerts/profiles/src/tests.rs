@@ -145,7 +145,9 @@ impl World {
                 push_interval: INTERVAL,
                 rejected_series: &[],
                 has_discovered: &|_| self.has_discovered,
-                is_within: &|id, _| id.as_str() == "database:shop",
+                is_within: &|id, _| {
+                    id.as_str() == "database:shop" || id.as_str().starts_with("mq@")
+                },
             });
             self.rows.apply(round.unwrap(), self.now);
         }
@@ -181,6 +183,54 @@ fn the_series_of_another_team_with_the_same_job_and_instance_do_not_count() {
         world.run(2, &[]);
         assert_eq!(world.row(SERVER).health.status(), expected, "{team}");
     }
+}
+
+#[test]
+fn the_target_of_another_team_does_not_count_for_a_job_without_a_team_label() {
+    for overrides_labels in [false, true] {
+        let mut world = World::new(&[], "");
+        world.catalog.jobs.get_mut("j").unwrap().overrides_labels = overrides_labels;
+        world.targets[0].labels = Labels::of([("job", "j"), ("instance", "a")]);
+        world.change_leader();
+        world.run(5, &[]);
+        // Without an `up`, the label may be the exporter's own.
+        for (team, names, expected) in
+            [("data", &["up", "mq_up"][..], Healthy), ("own", &["mq_up"][..], Critical)]
+        {
+            let labels = world.targets[0].labels.with("team", team);
+            let mut batch = Batch::default();
+            for name in names {
+                batch.push_float(&labels.with(series::NAME, name), world.now.0, 0.0);
+            }
+            world.store.append(&batch);
+            world.run(2, &[]);
+            assert_eq!(world.row(SERVER).health.status(), expected, "{team}");
+        }
+    }
+}
+
+#[test]
+fn pushed_leaves_out_the_targets_of_a_teams_job() {
+    let mut world =
+        World::new(&[json!({"name": "all", "adjusts": "mq", "pushed": true})], "team=shop");
+    let labels = Labels::of([("job", "k"), ("instance", "b"), ("team", "shop")]);
+    world.targets.push(ScrapeTarget { job: "k".into(), labels, ..world.targets[0].clone() });
+    world.run(5, &[]);
+    assert_eq!(world.statuses(), [None; 3]);
+    assert_eq!(world.row("mq:server:k:b").health.status(), Healthy);
+}
+
+#[test]
+fn the_pushed_of_a_team_takes_over_its_resources_without_a_page() {
+    let all = json!({"name": "all", "adjusts": "mq", "pushed": true});
+    let mut world = World::new(std::slice::from_ref(&all), "team=bank");
+    world.run(5, &[]);
+    assert_eq!(world.statuses(), [Some(Healthy); 3]);
+    let shop = json!({"name": "shop", "adjusts": "mq", "pushed": true, "scope": "team=shop"});
+    world.catalog = decode(&[all, shop, profile()]).0;
+    world.change_leader();
+    world.run(1, &[]);
+    assert_eq!(world.statuses(), [None; 3]);
 }
 
 #[test]

@@ -11,8 +11,8 @@ use promql::{Error, Query, QueryLimits, Series};
 use super::{
     Context, Inputs, Round, describe,
     judge::{Judge, Verdict},
-    label,
-    targets::{Origin, TargetKey, Targets, value, vector, within_targets},
+    label, selection,
+    targets::{Origin, TargetKey, Targets, value, vector},
     tracked::{Finding, Tracked},
 };
 use crate::{INSTANCE, JOB, plan::Application, profile::Kind, rule::Rule};
@@ -97,7 +97,7 @@ impl<'a> Origins<'a> {
         for (key, target) in
             targets.all.iter().filter(|(_, one)| has_aggregates && one.is_for(application))
         {
-            let origin = Origin::of(target);
+            let origin = Origin::of(target, application);
             by_job.entry(&key.job).and_modify(|all| all.merge(&origin)).or_insert(origin);
         }
         let jobs: HashSet<&str> = recognized.iter().map(|key| key.job.as_str()).collect();
@@ -116,7 +116,8 @@ impl<'a> Origins<'a> {
     /// An empty `job` stands for all jobs.
     pub(super) fn get(&self, kind: &Kind, key: &TargetKey) -> Option<Origin<'a>> {
         if kind.is_by(INSTANCE) {
-            self.targets.all.get(key).filter(|one| one.is_for(self.application)).map(Origin::of)
+            let target = self.targets.all.get(key).filter(|one| one.is_for(self.application))?;
+            Some(Origin::of(target, self.application))
         } else if key.job.is_empty() {
             self.overall.clone()
         } else {
@@ -176,13 +177,7 @@ impl Run {
         let targets = &context.targets;
         let is_own =
             |key: &TargetKey| targets.all.get(key).is_some_and(|one| one.is_for(application));
-        let scope = if application.is_pushed {
-            application.scope.clone()
-        } else {
-            let own = targets.all.values().filter(|one| one.is_for(application));
-            within_targets(&application.scope, own)
-        };
-        let bounds = targets.bounds(context.inputs, scope);
+        let bounds = targets.bounds(context.inputs, selection::scope_of(application, targets));
         if context.is_refresh {
             self.recognized.retain(is_own);
             let found = vector(context.inputs, &application.profile.recognition, &bounds)?;
@@ -276,6 +271,10 @@ impl Members {
                 key.job.clear();
             }
             let origin = origins.get(&self.kind, &key);
+            if origin.as_ref().is_some_and(|origin| origin.is_left_to_teams) {
+                self.resources.remove(&id);
+                continue;
+            }
             let has_product = is_known || !self.kind.is_by(INSTANCE) || recognized.contains(&key);
             if has_product && (origin.is_some() || application.is_pushed) {
                 let mut spec = describe::declare(
@@ -313,7 +312,23 @@ impl Members {
         for spec in vanished {
             self.declare(application, spec, context.inputs);
         }
+        if context.is_starting(context.inputs.push_interval) {
+            self.remove_moved(application, context.inputs);
+        }
         has_new
+    }
+
+    /// Removes the resources whose series a new plan has given to a team, before they page as gone.
+    fn remove_moved(&mut self, application: &Application, inputs: &Inputs<'_>) {
+        for team in application.narrower.iter().filter(|team| team.is_pushed) {
+            self.resources.retain(|_, tracked| {
+                if tracked.is_paging || !matches!(tracked.presence, Finding::Absent) {
+                    return true;
+                }
+                let values = self.kind.by.iter().map(|name| label(&tracked.spec, name));
+                team.id(&self.kind, values).is_none_or(|id| !(inputs.is_within)(&id, &team.scope))
+            });
+        }
     }
 
     fn declare(&mut self, application: &Application, mut spec: ResourceSpec, inputs: &Inputs<'_>) {

@@ -3,26 +3,24 @@
 //! Invariant: only service discovery removes a target. One without a recent `up` is failing.
 
 use std::{
-    collections::{BTreeMap, BTreeSet, HashMap},
+    collections::{BTreeMap, BTreeSet, HashMap, HashSet},
     sync::LazyLock,
 };
 
-use model::{
-    Millis, ResourceId, ResourceSpec,
-    selector::{Requirement, Selector},
-};
+use model::{Millis, ResourceId, ResourceSpec};
 use promql::{Error, Query, QueryLimits, Series, Steps};
 use series::{Labels, NAME, Scope};
 
-use super::{Inputs, SETTLE_SCRAPES, ScrapeTarget, label};
+use super::{
+    Inputs, SETTLE_SCRAPES, ScrapeTarget, label,
+    selection::{within_targets, without_others},
+};
 use crate::{INSTANCE, JOB, Plan, plan::Application};
 
 /// Covers an election, and the way of a sample from an agent.
 const SCRAPE_DELAY: Millis = Millis::from_secs(15);
 /// The age of an exporter's own timestamps, such as those of a Collector that flushes once a minute.
 const TIMESTAMP_LAG: Millis = Millis::from_secs(60);
-/// Each selector lists this many values of a label at most, which covers the members of a cluster.
-const MAX_LISTED_VALUES: usize = 64;
 
 static UP: LazyLock<Query> = LazyLock::new(|| Query::parse("up").expect("it is valid"));
 static SCRAPED_AT: LazyLock<Query> =
@@ -60,12 +58,23 @@ pub(super) struct Target {
     pub(super) parents: Vec<ResourceId>,
     pub(super) state: ScrapeState,
     /// See [`crate::Job::overrides_labels`].
-    overrides_labels: bool,
+    pub(super) overrides_labels: bool,
+    /// The name of its job, if that is not one of this plan.
+    other_job: Option<String>,
 }
 
 impl Target {
     pub(super) fn is_for(&self, application: &Application) -> bool {
         application.is_pushed || self.job.as_ref().is_some_and(|job| application.jobs.contains(job))
+    }
+
+    /// True if a narrower scope applies the profile to it, and no job of this plan does.
+    fn is_left_to_team(&self, application: &Application) -> bool {
+        let takes_it = |team: &Application| {
+            let is_scraped = self.other_job.as_ref().is_some_and(|job| team.jobs.contains(job));
+            (team.is_pushed || is_scraped) && team.scope.includes(|name| self.labels.get(name))
+        };
+        self.job.is_none() && application.narrower.iter().any(takes_it)
     }
 }
 
@@ -79,16 +88,19 @@ pub(super) struct Origin<'a> {
     pub(super) interval: Millis,
     pub(super) failing: Option<&'a Target>,
     pub(super) has_working: bool,
+    /// True if all have their resources in narrower scopes.
+    pub(super) is_left_to_teams: bool,
 }
 
 impl<'a> Origin<'a> {
-    pub(super) fn of(target: &'a Target) -> Self {
+    pub(super) fn of(target: &'a Target, application: &Application) -> Self {
         Self {
             labels: target.labels.clone(),
             parents: &target.parents,
             interval: target.interval,
             failing: (target.state != ScrapeState::Up).then_some(target),
             has_working: target.state == ScrapeState::Up,
+            is_left_to_teams: target.is_left_to_team(application),
         }
     }
 
@@ -97,6 +109,7 @@ impl<'a> Origin<'a> {
         self.interval = self.interval.max(other.interval);
         self.failing = self.failing.or(other.failing);
         self.has_working |= other.has_working;
+        self.is_left_to_teams &= other.is_left_to_teams;
         if self.parents != other.parents {
             self.parents = &[];
         }
@@ -107,6 +120,8 @@ pub(super) struct Targets {
     pub(super) all: BTreeMap<TargetKey, Target>,
     /// The values of the label `job` that the plan's own targets have.
     pub(super) job_labels: BTreeSet<String>,
+    /// The series of the plan's own targets, without those of others that have one of the `job_labels`.
+    pub(super) own_scope: Scope,
     is_complete: bool,
     has_pushed: bool,
 }
@@ -123,15 +138,32 @@ impl Targets {
                     parents: parents.clone(),
                     state: ScrapeState::NotScraped,
                     overrides_labels: plan.jobs[job].overrides_labels,
+                    other_job: None,
                 });
             }
         }
         Self {
             job_labels: all.keys().map(|key| key.job.clone()).collect(),
+            own_scope: plan.scope.clone(),
             has_pushed: plan.applications.iter().any(|application| application.is_pushed),
             is_complete: plan.jobs.keys().all(|job| (inputs.has_discovered)(job)),
             all,
         }
+    }
+
+    /// Finds the targets of other jobs and servers that use the same label `job`. `up` has exactly the labels of its
+    /// target, whatever the exporter and relabeling do to other series.
+    pub(super) fn exclude_others(&mut self, plan: &Plan, inputs: &Inputs<'_>) -> Result<(), Error> {
+        if self.all.is_empty() {
+            return Ok(());
+        }
+        let bounds = self.bounds(inputs, within_targets(&plan.scope, self.all.values()));
+        let found = vector(inputs, &UP, &bounds)?;
+        let found: Vec<_> = found.iter().map(|up| up.labels.filter(|name| name != NAME)).collect();
+        let own = inputs.targets.iter().filter(|target| plan.jobs.contains_key(&target.job));
+        let own: HashSet<_> = own.map(|target| &target.labels).collect();
+        self.own_scope = without_others(&bounds.scope, &own, &found);
+        Ok(())
     }
 
     /// Adds the targets that are known only by their `up`, if a profile applies to all series.
@@ -139,15 +171,23 @@ impl Targets {
         if !self.has_pushed {
             return Ok(());
         }
+        let jobs: HashMap<_, _> =
+            inputs.targets.iter().map(|one| (&one.labels, one.job.as_str())).collect();
         for series in vector(inputs, &UP, &self.bounds(inputs, plan.scope.clone()))? {
-            self.all.entry(TargetKey::of(&series.labels)).or_insert_with(|| Target {
+            let labels = series.labels.filter(|name| name != NAME);
+            let target = self.all.entry(TargetKey::of(&labels)).or_insert_with(|| Target {
                 job: None,
-                labels: series.labels.filter(|name| name != NAME),
+                labels: labels.clone(),
                 interval: inputs.push_interval,
                 parents: Vec::new(),
                 state: ScrapeState::NotScraped,
                 overrides_labels: true,
+                other_job: jobs.get(&labels).copied().map(str::to_owned),
             });
+            // If two teams use the same job and instance, the target belongs to neither.
+            if target.job.is_none() {
+                target.labels = labels.filter(|name| labels.get(name) == target.labels.get(name));
+            }
         }
         Ok(())
     }
@@ -162,6 +202,9 @@ impl Targets {
         for series in vector(inputs, &UP, &bounds)? {
             let labels = series.labels.filter(|name| name != NAME);
             let Some(target) = self.all.get_mut(&TargetKey::of(&labels)) else { continue };
+            if target.job.is_some() && !self.own_scope.includes(|name| labels.get(name)) {
+                continue;
+            }
             let oldest = inputs.at.minus(target.interval.times(SETTLE_SCRAPES)).minus(SCRAPE_DELAY);
             let is_recent =
                 times.get(&labels).is_some_and(|seconds| seconds * 1e3 >= oldest.0 as f64);
@@ -194,37 +237,6 @@ impl Targets {
         all.sort_unstable();
         all.get(all.len().checked_sub(1)? / 2).copied()
     }
-}
-
-/// Narrows a scope to the series of these targets. Their `job` is not enough, because another team may use it too.
-pub(super) fn within_targets<'a>(
-    scope: &Scope,
-    targets: impl Iterator<Item = &'a Target>,
-) -> Scope {
-    let targets: Vec<_> = targets.collect();
-    let values_of = |name: &str| -> BTreeSet<&str> {
-        targets.iter().map(|target| target.labels.get(name)).collect()
-    };
-    let one_of = |name: &str, values: BTreeSet<&str>| {
-        let values = values.into_iter().map(str::to_owned).collect();
-        Selector::from(Requirement::In(name.to_owned(), values))
-    };
-    let mut selector = one_of(JOB, values_of(JOB)).and(scope.selector());
-    if let Some(first) = targets.first()
-        && !targets.iter().any(|target| target.overrides_labels)
-    {
-        // A scope cannot express a label that it would rename.
-        let names = first.labels.iter().map(|(name, _)| name);
-        for name in names.filter(|name| *name != JOB && series::label_name(name) == *name) {
-            let mut values = values_of(name);
-            if values.len() <= MAX_LISTED_VALUES && !values.contains("") {
-                // A recording rule may have aggregated the label away.
-                values.insert("");
-                selector = selector.and(&one_of(name, values));
-            }
-        }
-    }
-    Scope::new(&selector)
 }
 
 pub(super) fn vector(
