@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, de::IgnoredAny};
 use utoipa::ToSchema;
 
 /// A report to import, with either `trivy` or `resources`.
@@ -70,6 +70,10 @@ pub struct TrivyResult {
     /// `os-pkgs` or `lang-pkgs` for a list of packages.
     #[serde(default)]
     pub class: String,
+    /// Present if Trivy has listed the packages.
+    #[serde(skip_serializing)]
+    #[schema(value_type = Option<Vec<Object>>)]
+    pub packages: Option<IgnoredAny>,
     /// Its vulnerabilities. Only critical and high ones are needed.
     pub vulnerabilities: Option<Vec<TrivyVulnerability>>,
 }
@@ -110,6 +114,13 @@ impl TrivyReport {
             return Err(
                 "the report has no Results for packages, so Trivy has scanned nothing".to_owned()
             );
+        }
+        // A report does not name its scanners. Only `vuln` and `--list-all-pkgs` write results for packages.
+        if results.iter().all(|result| result.vulnerabilities.is_none())
+            && results.iter().any(|result| result.packages.is_some())
+        {
+            return Err("the report lists packages but no vulnerabilities, as it also does if Trivy has not looked \
+                        for any; scan with `--scanners vuln --list-all-pkgs=false`".to_owned());
         }
         for found in results.iter_mut().filter_map(|result| result.vulnerabilities.as_mut()) {
             found.retain(|one| !matches!(one.severity.as_str(), "MEDIUM" | "LOW" | "UNKNOWN"));

@@ -14,7 +14,7 @@ const MAX_REPORT_MIB = 128;
 const TRIVY_KEYS = [
   ...["SchemaVersion", "CreatedAt", "ArtifactName", "Metadata", "Results"],
   ...["ImageID", "OS", "Family", "EOSL", "Reference", "RepoTags", "RepoDigests"],
-  ...["Class", "Vulnerabilities", "VulnerabilityID", "PkgName", "FixedVersion", "Severity"],
+  ...["Class", "Packages", "Vulnerabilities", "VulnerabilityID", "PkgName", "FixedVersion", "Severity"],
 ];
 
 /** Polls the first page of findings, and one more after each call of `loadMore`. */

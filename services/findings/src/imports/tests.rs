@@ -157,6 +157,24 @@ fn an_unsupported_or_retired_distribution_never_passes() {
 }
 
 #[test]
+fn a_list_of_packages_alone_is_no_clean_scan() {
+    let low = json!([{"VulnerabilityID": "CVE-2099-1", "PkgName": "a", "Severity": "LOW"}]);
+    for (result, is_accepted) in [
+        (json!({"Class": "os-pkgs", "Packages": [{}]}), false),
+        (json!({"Class": "os-pkgs", "Packages": [{}], "Vulnerabilities": low}), true),
+        (json!({"Class": "os-pkgs"}), true),
+    ] {
+        let report = json!({"SchemaVersion": 2, "ArtifactName": "a", "Metadata": {"ImageID": "a"}, "Results": [result]});
+        let request = serde_json::from_value(json!({"trivy": report})).unwrap();
+        assert_eq!(
+            Import::new(request, "".parse().unwrap(), LATER).is_ok(),
+            is_accepted,
+            "{result}"
+        );
+    }
+}
+
+#[test]
 fn a_full_quota_evicts_the_oldest_of_many_builds_and_never_a_state() {
     let mut stored = vec![state("", &[]), report("", "rarely-built:1", "LOW", &[])];
     for build in 2..MAX_SCOPE_IMPORTS {

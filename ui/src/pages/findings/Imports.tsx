@@ -28,7 +28,7 @@ function UploadDialog({ close }: { close: () => void }) {
   return (
     <Dialog title="Upload a Trivy report" close={close}>
       <Form action="Upload" submit={submit}>
-        <Snippet name="Command" text="trivy image --format json -o report.json IMAGE" />
+        <Snippet name="Command" text="trivy image --format json --list-all-pkgs=false -o report.json IMAGE" />
         <TextField
           label="Report"
           type="file"
