@@ -2,10 +2,11 @@
 //! current status of a connection, so each needs a call.
 
 use cloud::{
-    CallError, Caller, CloudResource, Kind, Listing, State,
+    CallError, Caller, CloudResource, ErrorClass, Kind, Listing, State,
     json::{items, number, text},
 };
 use futures_util::{FutureExt, StreamExt, stream};
+use glob::Pattern;
 use serde_json::Value;
 
 use crate::{
@@ -31,6 +32,9 @@ pub(crate) async fn list(azure: &Azure, caller: &Caller) -> Result<Listing, Call
     let mut listing = Listing::default();
     let rows =
         graph::rows(&azure.session, caller, &mut listing, "resources", &types(azure)).await?;
+    if let Err(error) = check_permissions(azure, caller, &rows).await {
+        listing.partial_error.get_or_insert(error);
+    }
     listing.mark_resources_listed();
     let calls: Vec<_> = rows.iter().map(|row| resources(azure, caller, row).boxed()).collect();
     let responses: Vec<_> = stream::iter(calls).buffered(MAX_CONCURRENT_CALLS).collect().await;
@@ -41,6 +45,38 @@ pub(crate) async fn list(azure: &Azure, caller: &Caller) -> Result<Listing, Call
         }
     }
     Ok(listing)
+}
+
+/// Fails if a type has no rows because the identity may not read it, which Resource Graph does not report.
+async fn check_permissions(
+    azure: &Azure,
+    caller: &Caller,
+    rows: &[Value],
+) -> Result<(), CallError> {
+    let mut empty = types(azure);
+    empty.retain(|name| rows.iter().all(|row| type_of(row) != *name));
+    if empty.is_empty() {
+        return Ok(());
+    }
+    let path =
+        format!("/subscriptions/{}/providers/Microsoft.Authorization/permissions", caller.account);
+    let url = management_url(&path, &[("api-version", "2022-04-01")]);
+    let roles = azure.session.list(caller, url).await?;
+    for name in empty {
+        let action = format!("{name}/read");
+        let matches = |pattern: &Value| {
+            Pattern::new(&text(pattern).to_lowercase())
+                .is_ok_and(|pattern| pattern.matches(&action))
+        };
+        let has = |patterns: &Value| items(patterns).iter().any(matches);
+        if !roles.iter().any(|role| has(&role["actions"]) && !has(&role["notActions"])) {
+            let reason = format!(
+                "permission denied: grant {action} on the subscription, or remove its kind from `kinds`"
+            );
+            return Err(CallError::new(ErrorClass::Denied, reason));
+        }
+    }
+    Ok(())
 }
 
 async fn resources(
@@ -154,6 +190,21 @@ mod tests {
 
     use super::*;
     use crate::testing::{MockAzure, error, row};
+
+    #[tokio::test]
+    async fn an_empty_list_is_complete_only_with_the_permission_to_read_it() {
+        for (role, is_complete) in [
+            (json!({"actions": ["*/read"]}), true),
+            (json!({"actions": ["Microsoft.Network/natGateways/read"]}), true),
+            (json!({"actions": ["Microsoft.Network/loadBalancers/read"]}), false),
+            (json!({"actions": ["*"], "notActions": ["Microsoft.Network/*"]}), false),
+        ] {
+            let response = MockResponse::new(200, json!({"value": [role]}));
+            let mut mock = MockAzure::with(&[], &[("/permissions", response)]).await;
+            mock.azure.settings = settings(&json!({"kinds": ["nats"]}));
+            assert_eq!(mock.list("networks").await.unwrap().has_all, is_complete, "{role}");
+        }
+    }
 
     #[tokio::test]
     async fn usage_and_connection_status_come_from_the_resource_itself() {

@@ -105,7 +105,8 @@ fn check_source(cloud: &Cloud) -> ProbeResult {
     }
 }
 
-fn failing(inventory: &Inventory) -> Vec<String> {
+/// Returns the errors of the accounts and listings.
+pub(crate) fn failing(inventory: &Inventory) -> Vec<String> {
     let accounts =
         inventory.accounts.iter().flatten().filter_map(|(_, how)| how.as_ref()?.as_ref().err());
     let above = inventory.accounts_error.iter().chain(accounts).map(ToString::to_string);

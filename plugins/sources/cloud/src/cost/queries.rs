@@ -11,7 +11,7 @@ use model::{
 };
 
 use super::bill::{Bill, LineItem};
-use crate::{Usage, inventory::TrackedResource, names, source::Cloud};
+use crate::{Usage, inventory::TrackedResource, names, probe::failing, source::Cloud};
 
 /// An instance is idle if its peak hourly CPU usage over a week is below this percentage.
 const IDLE_CPU_PERCENT: f64 = 5.0;
@@ -81,6 +81,12 @@ pub(crate) fn handle_query(cloud: &Cloud, cost_query: &CostQuery) -> CostReport 
         (CostQuery::Spent(_) | CostQuery::Charges { .. }, None)
         | (CostQuery::Requests { .. }, _) => {}
         (CostQuery::Waste, bill) => {
+            // What is not listed or not measured would pass for being in use.
+            let unmeasured =
+                inventory.listings.values().filter_map(|one| one.metrics_error.as_ref());
+            let unmeasured = unmeasured.map(|error| format!("metrics are not read: {error}"));
+            let gap = failing(&inventory).into_iter().chain(unmeasured).next();
+            response.trouble = gap.or(response.trouble);
             response.waste = inventory
                 .items
                 .values()
@@ -194,5 +200,22 @@ pub(super) fn classify_waste(
             Some(("oversized", format!("{}; memory usage is {memory:.0} %", busiest(peak))))
         }
         (Usage::Used, ..) => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::tests::{Fixture, RegionResponse};
+
+    #[tokio::test(start_paused = true)]
+    async fn waste_is_incomplete_while_a_listing_fails() {
+        for (response, is_complete) in
+            [(RegionResponse::Complete(Vec::new()), true), (RegionResponse::Fails, false)]
+        {
+            let fixture = Fixture::of(&[("east", response)]).await;
+            let trouble = handle_query(&fixture.source.cloud, &CostQuery::Waste).trouble;
+            assert_eq!(trouble.is_none(), is_complete, "{trouble:?}");
+        }
     }
 }
