@@ -6,6 +6,7 @@
 //! Invariant: once a lane of a later run has started on a shard, the shard rejects batches from earlier runs.
 
 mod lane;
+mod limit;
 mod missing;
 pub(crate) mod orphans;
 mod pacer;
@@ -26,6 +27,7 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use tracing::{Instrument, debug, error, warn};
 
 use lane::Lane;
+use limit::Limit;
 use pending::Pending;
 use run::Run;
 
@@ -57,10 +59,12 @@ pub async fn feed(shards: &Shards, id: &ResourceId, source: &Arc<dyn Source>) {
     };
     debug!(source = %id, epoch, "starting a run of the source");
     let pending = Arc::new(Pending::new(shards.clone()));
+    let limit = Limit::of(shards, id).map(Arc::new);
     // Dropping the set aborts all tasks.
     let mut parts = JoinSet::new();
     for shard in shards.shard_ids() {
-        let lane = Lane::new(shards.clone(), (id.clone(), epoch), shard, Arc::clone(source));
+        let mut lane = Lane::new(shards.clone(), (id.clone(), epoch), shard, Arc::clone(source));
+        lane.limit.clone_from(&limit);
         let pending = Arc::clone(&pending);
         parts.spawn(async move { lane.run(&pending).await }.in_current_span());
     }

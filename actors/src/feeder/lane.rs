@@ -20,7 +20,7 @@ use raft::{FeedStatus, Shards, SourceBatch, SourceUpdate};
 use tokio::time::{Instant, sleep, sleep_until};
 use tracing::{debug, warn};
 
-use super::{missing, pending::Pending, recheck::RecheckQueue, staged::Staged};
+use super::{limit::Limit, missing, pending::Pending, recheck::RecheckQueue, staged::Staged};
 
 /// Number of resources evaluated before yielding to other tasks.
 const YIELD_EVERY: usize = 256;
@@ -28,6 +28,8 @@ const YIELD_EVERY: usize = 256;
 const INSTANCE_LOOKUP_INTERVAL: Duration = Duration::from_secs(10);
 /// A write that takes longer has met an outage, after which the current state matters more than a late replay.
 const MAX_OVERLAP: Duration = Duration::from_secs(1);
+/// A resource beyond `max_resources` tries again at the default interval of checks.
+const LIMIT_RETRY_INTERVAL: Duration = Duration::from_secs(30);
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(5));
 
 /// The feed from one source to one shard.
@@ -38,6 +40,8 @@ pub(super) struct Lane {
     number: u64,
     shard: ShardId,
     source: Arc<dyn Source>,
+    /// A source whose resources have their own checks enforces it itself, because it cannot offer them again.
+    pub(super) limit: Option<Arc<Limit>>,
     /// Synced feeds, each with its resources that have not been evaluated since it synced.
     synced: BTreeMap<String, BTreeSet<ResourceId>>,
     /// Resources that may have changed while their feed was not synced.
@@ -65,6 +69,7 @@ impl Lane {
             number: 0,
             shard,
             source,
+            limit: None,
             synced: BTreeMap::new(),
             deferred: BTreeSet::new(),
             rechecks: RecheckQueue::default(),
@@ -214,6 +219,9 @@ impl Lane {
             return None;
         }
         let ResourceLookup::Present(mut found) = resource_lookup else {
+            if let Some(limit) = &self.limit {
+                limit.release(&id);
+            }
             return Some(SourceUpdate::Gone(id));
         };
         // An older replica would drop it, and then disagree about whether a declaration has changed.
@@ -223,6 +231,11 @@ impl Lane {
         let recheck_queue = early.or(found.recheck_after);
         self.rechecks.set(&id, recheck_queue.map(|after| Instant::now() + after));
         if early.is_some() {
+            return None;
+        }
+        if self.limit.as_ref().is_some_and(|limit| !limit.admit(&id, row.is_some())) {
+            debug!(source = %self.id, resource = %id, "the source has reached its `max_resources`");
+            self.rechecks.set(&id, Some(Instant::now() + LIMIT_RETRY_INTERVAL));
             return None;
         }
         let source_observation = self.with_revisions(found.sighting.sanitized());

@@ -2,14 +2,15 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use model::{Owner, Resource, ResourceSpec};
+use model::{Kinds, Owner, Resource, ResourceSpec};
 
 use crate::{
     error::{ApiError, Kind},
     state::ApiState,
 };
 
-const INVENTORY: &str = "inventory";
+/// The key with which a source reserves its share.
+const MAX_RESOURCES: &str = "max_resources";
 
 /// Fails if these declarations add resources beyond a quota. A team that is over its quota can still edit what it has.
 pub(super) fn check(
@@ -18,6 +19,7 @@ pub(super) fn check(
     removed: usize,
 ) -> Result<(), ApiError> {
     let Some(configuration) = &api.hooks().configuration else { return Ok(()) };
+    let kinds = api.kinds();
     let (shards, active) = (api.shards(), configuration.latest());
     for (scope, max) in active.settings.history.quotas.resources(&api.caller().scope().team()) {
         let is_counted = |spec: &ResourceSpec| scope.selector().matches(&spec.labels);
@@ -25,19 +27,20 @@ pub(super) fn check(
         for spec in specs {
             let stored = shards.local_resource(&spec.id).filter(|stored| is_counted(&stored.spec));
             let is_kept = stored.as_ref().is_some_and(|stored| stored.spec.check == spec.check);
-            if spec.check.kind() == INVENTORY && reserved(spec) == 0 && !is_kept {
+            if can_reserve(kinds, spec) && reserved(kinds, spec) == 0 && !is_kept {
                 let detail = format!("is required, because {scope} has a quota of {max} resources");
-                return Err(ApiError::invalid_at("/check/inventory/max_resources", detail));
+                let pointer = format!("/check/{}/{MAX_RESOURCES}", spec.check.kind());
+                return Err(ApiError::invalid_at(&pointer, detail));
             }
-            let before = stored.map_or(0, |stored| 1 + reserved(&stored.spec));
-            added += (1 + reserved(spec)).saturating_sub(before);
+            let before = stored.map_or(0, |stored| 1 + reserved(kinds, &stored.spec));
+            added += (1 + reserved(kinds, spec)).saturating_sub(before);
         }
         let added = added.saturating_sub(removed);
         if added == 0 {
             continue;
         }
         let all = shards.shard_ids().flat_map(|shard| shards.resources(shard));
-        let present = usage(all.filter(|row| is_counted(&row.spec)));
+        let present = usage(kinds, all.filter(|row| is_counted(&row.spec)));
         if present + added > max {
             let detail = format!(
                 "{scope} has {present} resources, so {added} more would exceed its quota of {max}; delete some, or ask \
@@ -49,18 +52,24 @@ pub(super) fn check(
     Ok(())
 }
 
+fn can_reserve(kinds: Kinds, spec: &ResourceSpec) -> bool {
+    kinds
+        .of(&spec.check)
+        .is_some_and(|kind| kind.is_source && kind.keys.iter().any(|key| key.name == MAX_RESOURCES))
+}
+
 /// Returns the number of resources that a source may declare later, when there is no caller to reject.
-fn reserved(spec: &ResourceSpec) -> usize {
-    if spec.check.kind() != INVENTORY {
+fn reserved(kinds: Kinds, spec: &ResourceSpec) -> usize {
+    if !can_reserve(kinds, spec) {
         return 0;
     }
-    spec.check.document()["max_resources"].as_u64().map_or(0, |max| max as usize)
+    spec.check.document()[MAX_RESOURCES].as_u64().map_or(0, |max| max as usize)
 }
 
 /// Counts the resources, and the unused part of each source's reservation.
-fn usage(rows: impl Iterator<Item = Arc<Resource>>) -> usize {
+fn usage(kinds: Kinds, rows: impl Iterator<Item = Arc<Resource>>) -> usize {
     let rows: Vec<_> = rows.collect();
-    let reservations = rows.iter().map(|row| (row.id().as_str(), reserved(&row.spec)));
+    let reservations = rows.iter().map(|row| (row.id().as_str(), reserved(kinds, &row.spec)));
     let mut unused: BTreeMap<_, _> = reservations.filter(|(_, count)| *count > 0).collect();
     for row in &rows {
         if let Owner::Source(source) = &row.identity.owner

@@ -10,7 +10,11 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use futures_util::future::BoxFuture;
 use model::{
-    Resource, ResourceId, ResourceSpec, change::ResourceChange, cost, details::Details,
+    Resource, ResourceId, ResourceSpec,
+    change::ResourceChange,
+    cost,
+    details::Details,
+    kind::{Key, ValueType},
     observation::SourceObservation,
 };
 use serde::{Deserialize, Serialize};
@@ -18,6 +22,19 @@ use serde_json::Value;
 
 /// The label that links a cloud machine with what runs on it: the Kubernetes provider id, in lower case.
 pub const PROVIDER_ID: &str = "provider_id";
+
+/// The key of the kinds that a team can declare. The upper bound is the capacity of a shard.
+pub const MAX_RESOURCES: Key = Key::new(
+    "max_resources",
+    ValueType::Integer(1, 1_000_000),
+    "The maximum number of resources. A team with a quota must set it, and it counts towards that quota.",
+);
+
+/// Returns a source's value of [`MAX_RESOURCES`].
+#[must_use]
+pub fn max_resources(source: &ResourceSpec) -> Option<usize> {
+    usize::try_from(source.check.document()[MAX_RESOURCES.name].as_u64()?).ok()
+}
 
 /// Discovers and watches the resources of one API.
 pub trait Source: Send + Sync + 'static {

@@ -53,12 +53,13 @@ impl Probing {
         peer_checks.register();
         let probing = self.clone();
         let build: BuildProbe = Arc::new(move |spec, origin| {
-            probing.route(spec, || {
+            let probe = probing.route(spec, || {
                 // This node may have run the check for its previous leader.
                 region.release(&spec.id);
                 cache.remove(&spec.id);
                 build_local(spec, origin)
-            })
+            });
+            probing.warn_when_full(spec, probe)
         });
         require_metrics(build, shards.clone(), own.kinds)
     }

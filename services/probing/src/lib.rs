@@ -10,6 +10,7 @@ mod cost;
 mod details;
 mod factory;
 mod feeding;
+mod full_source;
 mod missing_metrics;
 mod moving_source;
 mod peers;

@@ -114,5 +114,10 @@ async fn an_inventory_reserves_a_part_of_its_teams_quota() -> Result<()> {
         let response = client.put(&format!("source:{name}"), &source, &key).await?;
         ensure!(response.status == status, "{name} with {max:?}: {}", response.text);
     }
+    let source = json!({"type": "SERVICE", "name": "c", "labels": {"team": "shop"}, "check": {"kafka": {
+        "brokers": [node.address()], "topic": "t", "templates": {"default": template},
+    }}});
+    let response = client.put("source:c", &source, "c").await?;
+    ensure!(response.text.contains("/check/kafka/max_resources"), "{}", response.text);
     Ok(())
 }

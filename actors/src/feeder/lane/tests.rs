@@ -97,3 +97,20 @@ async fn a_recovery_is_staged_while_its_fault_is_in_flight() {
     assert_eq!(fixture.lane.staged.updates(), [recovery]);
     fixture.lane.shards.close().await;
 }
+
+#[tokio::test]
+async fn beyond_the_limit_a_new_resource_waits_for_a_free_place() {
+    let Fixture { mut lane, mock, .. } = Fixture::new().await;
+    let stored = ResourceId::from_natural(POD);
+    let new = ResourceId::from_natural("pod:1");
+    lane.limit = Some(Arc::new(Limit::new(1, [stored.clone()].into())));
+    mock.put(new.as_str(), SourceObservation::default());
+    assert!(lane.update_for(new.clone()).is_none());
+    assert!(lane.rechecks.next().is_some());
+
+    mock.put(POD, evicted(Millis(0)));
+    assert!(matches!(lane.update_for(stored.clone()), Some(SourceUpdate::Seen(..))));
+    mock.take(POD);
+    assert!(matches!(lane.update_for(stored), Some(SourceUpdate::Gone(_))));
+    assert!(matches!(lane.update_for(new), Some(SourceUpdate::Declared(..))));
+}

@@ -68,6 +68,7 @@ sources:
         Key::new("required", NAMES, "Names of containers that are WARNING unless they run."),
         Key::new("optional", NAMES, "Names of containers that need not come back after a reboot."),
         Key::new("rules", ValueType::Object(RULES), "Health rules; `false` turns one off."),
+        kit::source::MAX_RESOURCES,
     ];
     const METRICS: Option<&'static [Metric]> = Some(&[
         Metric::new("containers", "", "Containers in any state."),

@@ -37,6 +37,7 @@ sources:
             ValueType::Integer(1, MAX_GPUS as u64),
             "Expected number of GPUs. With fewer, the source is CRITICAL.",
         ),
+        kit::source::MAX_RESOURCES,
         Key::new(
             "library",
             ValueType::File(FileContent::Runtime),

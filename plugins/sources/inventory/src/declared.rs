@@ -74,11 +74,7 @@ impl Check for Declaration {
             "How often the list is read.",
         )
         .defaults_to("1m"),
-        Key::new(
-            "max_resources",
-            ValueType::Integer(1, MAX_ITEMS as u64),
-            "The maximum number of resources. A team with a quota must set it, and it counts towards that quota.",
-        ),
+        Key { value_type: ValueType::Integer(1, MAX_ITEMS as u64), ..kit::source::MAX_RESOURCES },
         http_key("headers"),
         http_key("bearer_token_file"),
         http_key("bearer_token_secret"),

@@ -8,7 +8,7 @@ use std::{
 };
 
 use config::message_templates::Renderer;
-use kit::source::{ReportedChange, ResourceLookup};
+use kit::source::{ReportedChange, ResourceLookup, max_resources};
 use model::{Kinds, Labels, ResourceId, ResourceSpec, decode::display_key};
 use serde_json::{Map, Value};
 
@@ -22,11 +22,17 @@ pub(crate) struct Templates {
     source: String,
     pub(crate) by_type: Map<String, Value>,
     renderer: Renderer,
+    max_resources: usize,
 }
 
 impl Templates {
     pub(crate) fn new(source: &ResourceSpec, by_type: Map<String, Value>, kinds: Kinds) -> Self {
-        Self { source: source.name.clone(), by_type, renderer: Renderer::new(source, kinds) }
+        Self {
+            source: source.name.clone(),
+            by_type,
+            renderer: Renderer::new(source, kinds),
+            max_resources: max_resources(source).unwrap_or(MAX_RESOURCES).min(MAX_RESOURCES),
+        }
     }
 
     fn id(&self, message: &Message) -> ResourceId {
@@ -86,8 +92,11 @@ impl Changes {
         let resource_id = id.clone();
         let labels_before = self.declared_labels(&id);
         match (message.action, existing.contains(&id)) {
-            (Action::Declare, false) if existing.len() >= MAX_RESOURCES => {
-                return Err(format!("a source has at most {MAX_RESOURCES} resources"));
+            (Action::Declare, false) if existing.len() >= templates.max_resources => {
+                return Err(format!(
+                    "the source has at most {} resources",
+                    templates.max_resources
+                ));
             }
             (Action::Declare, _) => self.declare(templates.render(&id, &message)?, existing),
             (Action::Pause, true) => drop(self.pauses.insert(id, true)),

@@ -43,6 +43,7 @@ sources:
             ValueType::Bool,
             "Do not warn about a partition that has unread messages but returns none.",
         ),
+        kit::source::MAX_RESOURCES,
         keys::TLS,
         keys::SASL,
     ];

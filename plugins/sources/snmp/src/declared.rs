@@ -101,6 +101,7 @@ sources:
             ValueType::List(1_000, &RANGE),
             "Addresses and ranges that `discover` skips. Devices found there earlier are removed.",
         ),
+        kit::source::MAX_RESOURCES,
         Key::new(
             "discover_interval",
             ValueType::Duration(Millis::from_secs(1), Millis::from_secs(7 * 86_400)),
