@@ -2,12 +2,21 @@
 //!
 //! Invariant: no resource counts as absent from a list that may be incomplete.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use kit::{ProbeResult, conclude, source::ResourceLookup};
 use model::{Metrics, Outcome, ResourceId, outcome::sanitize};
 
 use crate::page::{Item, Page, check_size};
+
+/// A list that lacks this many resources, as for cloud sources, and more than this share, may have lost a site or tenant.
+const MASS_REMOVAL_COUNT: usize = 5;
+const MASS_REMOVAL_PERCENT: usize = 10;
+/// Outlasts a weekend, so that someone sees the warning.
+const MASS_REMOVAL_DELAY: Duration = Duration::from_secs(3 * 86_400);
 
 #[derive(Default)]
 pub(crate) struct Listing {
@@ -15,6 +24,8 @@ pub(crate) struct Listing {
     pub(crate) resources: BTreeMap<ResourceId, ResourceLookup>,
     /// One message for each invalid item.
     pub(crate) invalid: Vec<String>,
+    /// The number of absent resources whose removal is delayed.
+    pub(crate) retained: usize,
     items: usize,
     /// The totals that the pages have reported.
     totals: BTreeSet<usize>,
@@ -89,12 +100,35 @@ impl Listing {
         stored
     }
 
+    /// Delays the removal of many resources at once, because a server silently omits what a token may no longer read.
+    /// A `max` below the number of stored resources confirms it.
+    pub(crate) fn delay_mass_removal(
+        &mut self,
+        stored: &BTreeSet<ResourceId>,
+        max: usize,
+        waited: Duration,
+    ) {
+        let absent = self.absent(stored.clone()).len();
+        let is_mass =
+            absent >= MASS_REMOVAL_COUNT && absent * 100 > stored.len() * MASS_REMOVAL_PERCENT;
+        if is_mass && stored.len() <= max && waited < MASS_REMOVAL_DELAY {
+            self.retained = absent;
+        }
+    }
+
     /// Returns the health of the source.
     pub(crate) fn result(&self) -> ProbeResult {
         let invalid = self.invalid.len();
         let mut problems = Vec::new();
         if let Some(reason) = self.incompleteness() {
             problems.push(format!("{reason}, so nothing is removed"));
+        }
+        if self.retained > 0 {
+            problems.push(format!(
+                "{} resources have left the list, and stay monitored for 3 days; check the token's permissions, or \
+                 remove them now by lowering `max_resources` below the source's number of resources",
+                self.retained
+            ));
         }
         if let Some(first) = self.invalid.first() {
             problems.push(format!("invalid items: {invalid} of {}; {first}", self.items));

@@ -65,6 +65,8 @@ struct Round {
     is_complete: bool,
     absent: BTreeSet<ResourceId>,
     invalid: Vec<String>,
+    /// The start of the current delay of a mass removal.
+    delayed_since: Option<Instant>,
 }
 
 impl Inventory {
@@ -88,7 +90,12 @@ impl Inventory {
         }
         *self.status.lock() = Some(listing.result());
         let is_complete = listing.incompleteness().is_none();
-        Ok(Round { is_complete, absent, invalid: listing.invalid })
+        let delayed_since = match listing.retained {
+            0 if is_complete && absent.is_subset(&previous.absent) => None,
+            0 => previous.delayed_since,
+            _ => previous.delayed_since.or_else(|| Some(Instant::now())),
+        };
+        Ok(Round { is_complete, absent, invalid: listing.invalid, delayed_since })
     }
 
     async fn list(&self) -> Result<Listing, ProbeError> {
@@ -137,8 +144,10 @@ impl Inventory {
         };
         let (_, mut stored) = store.load().await?;
         let absent = listing.absent(stored.clone());
+        let waited = previous.delayed_since.map_or(Duration::ZERO, |since| since.elapsed());
+        listing.delay_mass_removal(&stored, self.max_resources, waited);
         let mut changes = BTreeMap::new();
-        for id in absent.intersection(&previous.absent) {
+        for id in absent.intersection(&previous.absent).filter(|_| listing.retained == 0) {
             debug!(resource = %id, "removing a resource that has left the inventory");
             stored.remove(id);
             changes.insert(id.clone(), ResourceLookup::Gone);
@@ -172,7 +181,7 @@ impl Source for Inventory {
             loop {
                 previous = self.round(listener, &previous).await.unwrap_or_else(|error| {
                     *self.status.lock() = Some(conclude(Err(error), Metrics::default()));
-                    Round::default()
+                    Round { delayed_since: previous.delayed_since, ..Round::default() }
                 });
                 if previous.is_complete {
                     backoff.reset();

@@ -1,6 +1,6 @@
 //! From a configuration and responses to resources. Requests are tested in `tests/tests/parallel/inventory.rs`.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, time::Duration};
 
 use config::message_templates::Renderer;
 use kit::source::ResourceLookup;
@@ -105,6 +105,23 @@ fn nothing_is_absent_from_a_list_that_may_be_incomplete() {
         let result = format!("{:?}", listing.result());
         assert!(result.contains("Warning") && result.contains(expected), "{result}");
         assert!(listing.absent([id(9)].into()).is_empty(), "{page}");
+    }
+}
+
+#[test]
+fn a_mass_removal_waits_for_three_days_or_a_lower_maximum() {
+    for (stored, listed, max, days, retained) in [
+        (20, 15, 20, 2, 5),
+        (20, 16, 20, 0, 0),
+        (50, 45, 50, 0, 0),
+        (20, 15, 19, 0, 0),
+        (20, 15, 20, 3, 0),
+    ] {
+        let mut listing = listing(&(0..listed).map(item).collect::<Value>());
+        let stored: BTreeSet<_> = (0..stored).map(id).collect();
+        listing.delay_mass_removal(&stored, max, Duration::from_secs(days * 86_400));
+        assert_eq!(listing.retained, retained);
+        assert_eq!(format!("{:?}", listing.result()).contains("Warning"), retained > 0);
     }
 }
 
