@@ -361,6 +361,21 @@ proptest! {
     }
 
     #[test]
+    fn coverage_needs_no_records_from_before_its_period(script in any_script()) {
+        let log = run(&script);
+        for row in log.state.resources.values() {
+            let ledger = &row.state.ledger;
+            let to = ledger.watermark(log.state.head.time);
+            let slots = (0..=ledger.next()).rev().take(20).map(|slot| ledger.epoch().due(slot));
+            for since in slots.chain([model::ShardTime(0), ledger.epoch().start]) {
+                let (epochs, runs) = crate::state::ledger(&log.disk, log.keys, row, since).unwrap();
+                let found = model::coverage::Coverage::of(&epochs, &runs, since, to);
+                prop_assert_eq!(Some(found), log.coverage_since(row.id().as_str(), since));
+            }
+        }
+    }
+
+    #[test]
     fn restarting_from_the_store_at_any_point_changes_nothing(script in any_script(), at in 0usize..40) {
         let straight = run(&script);
         let mut resumed = Harness::bootstrapped();

@@ -48,7 +48,7 @@ impl<'a> TimelineReader<'a> {
             return Ok(timeline(&marks, &self.leaderless, period));
         }
         // The ledger records the unchecked periods of a probed resource more precisely.
-        let (epochs, runs) = ledger(view, keys, row)?;
+        let (epochs, runs) = ledger(view, keys, row, ShardTime(0))?;
         let missed = runs.iter().filter(|run| matches!(run.ended, SlotResult::Missed(_)));
         let unchecked = missed.filter_map(|run| {
             let epoch = epochs.iter().find(|span| span.epoch.number == run.epoch)?.epoch;
@@ -65,23 +65,34 @@ impl<'a> TimelineReader<'a> {
     }
 }
 
-/// Returns a resource's schedules and the outcomes of their slots.
+/// Returns a resource's schedules and the outcomes of their slots. Those before `since` may be missing, so that a
+/// resource whose outcome has not changed since then needs no read.
 pub(crate) fn ledger(
     view: &dyn View,
     keys: Keys,
     row: &Resource,
+    since: ShardTime,
 ) -> io::Result<(Vec<EpochSpan>, Vec<Run>)> {
     let ledger = &row.state.ledger;
-    let mut epochs: Vec<EpochSpan> = stored::<ClosedEpoch>(view, keys, Kind::Epoch, row.id())?
+    let number = ledger.epoch().number;
+    let open_from = ledger.open().map_or(ledger.next(), |open| open.from);
+    let first = ledger.epoch().first_at_or_after(since);
+    let mut closed_epochs: Vec<ClosedEpoch> = Vec::new();
+    let mut runs: Vec<Run> = Vec::new();
+    if number > 0 && since <= ledger.epoch().start {
+        closed_epochs = stored(view, keys, Kind::Epoch, row.id())?;
+        runs = stored(view, keys, Kind::Run, row.id())?;
+    } else if first < open_from {
+        let end = after(&keys.resource(Kind::Run, row.id()));
+        runs = between(view, &keys.run(row.id(), number, first), &end)?;
+    }
+    let mut epochs: Vec<EpochSpan> = closed_epochs
         .into_iter()
-        .filter(|closed| closed.epoch.number < ledger.epoch().number)
+        .filter(|closed| closed.epoch.number < number)
         .map(|closed| EpochSpan { epoch: closed.epoch, slots: Some(closed.slots) })
         .collect();
     epochs.push(EpochSpan { epoch: *ledger.epoch(), slots: None });
-    let mut runs: Vec<Run> = stored(view, keys, Kind::Run, row.id())?;
     // Runs closed or backfilled after the row was copied would overlap its open run.
-    let (number, next) = (ledger.epoch().number, ledger.next());
-    let open_from = ledger.open().map_or(next, |open| open.from);
     runs.retain(|run| (run.epoch, run.from) < (number, open_from));
     if let Some(last) = runs.last_mut().filter(|last| last.epoch == number) {
         last.to = last.to.min(open_from);

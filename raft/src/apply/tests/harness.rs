@@ -216,6 +216,11 @@ impl Harness {
     }
 
     pub(super) fn coverage(&self, id: &str) -> Option<Coverage> {
+        self.coverage_since(id, ShardTime(0))
+    }
+
+    /// Reads all records, whatever the period.
+    pub(super) fn coverage_since(&self, id: &str, since: ShardTime) -> Option<Coverage> {
         let resource = self.state.resources.get(&id.parse::<model::ResourceId>().unwrap())?;
         let from = self.keys.resource(Kind::Epoch, resource.id());
         let to = crate::store::keys::after(&from);
@@ -227,7 +232,7 @@ impl Harness {
         let ledger = &resource.state.ledger;
         epochs.push(EpochSpan { epoch: *ledger.epoch(), slots: None });
         let to = ledger.watermark(self.state.head.time);
-        Some(Coverage::of(&epochs, &self.runs(id), ShardTime(0), to))
+        Some(Coverage::of(&epochs, &self.runs(id), since, to))
     }
 
     pub(super) fn records<R: Record>(&self, (from, to): (Vec<u8>, Vec<u8>)) -> Vec<R> {

@@ -113,7 +113,7 @@ impl Slice<'_> {
     fn of(&self, row: &Resource, from: ShardTime, to: ShardTime) -> io::Result<Coverage> {
         let (view, keys) = (&self.group.replica.store, self.group.replica.keys);
         let to = to.min(row.state.ledger.watermark(self.now));
-        let (epochs, runs) = ledger(view, keys, row)?;
+        let (epochs, runs) = ledger(view, keys, row, from)?;
         Ok(Coverage::of(&epochs, &runs, from, to))
     }
 }
