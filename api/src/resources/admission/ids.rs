@@ -4,7 +4,7 @@
 //! Invariant: a stored resource keeps its id.
 
 use config::reserved;
-use model::{ResourceId, ResourceSpec, agent::agent_id};
+use model::{Owner, ResourceId, ResourceSpec, agent::agent_id};
 
 use super::is_source;
 use crate::{
@@ -12,9 +12,9 @@ use crate::{
     state::ApiState,
 };
 
-/// The first parts of the ids that only cloud sources use. An account follows, and not the source's name.
-const CLOUD_PREFIXES: [&str; 9] =
-    ["instance", "volume", "balancer", "target", "group", "budget", "subnet", "nat", "vpn"];
+/// The first parts of the ids that cloud sources use. An account follows, and not the source's name.
+const CLOUD_PREFIXES: [&str; 8] =
+    ["instance", "volume", "balancer", "target", "group", "subnet", "nat", "vpn"];
 
 pub(super) fn check(api: &ApiState, spec: &ResourceSpec) -> Result<(), ApiError> {
     let stored = api.shards().local_resource(&spec.id);
@@ -49,8 +49,16 @@ fn belongs_to_others(api: &ApiState, id: &ResourceId) -> bool {
         ["host", agent] => is_hidden(agent_id(agent)),
         // No source uses this prefix, and the ids of users often name an environment after it.
         ["endpoint", ..] => false,
-        [prefix, _, _] if CLOUD_PREFIXES.contains(&prefix) => true,
+        [prefix, account, _] if CLOUD_PREFIXES.contains(&prefix) && is_monitored(api, account) => {
+            true
+        }
         ["cluster", source] | [_, source, _] => is_hidden(ResourceId::of_source(source)),
         _ => false,
     }
+}
+
+/// Returns true if a source has discovered anything in a cloud account.
+fn is_monitored(api: &ApiState, account: &str) -> bool {
+    let rows = api.shards().local_with_label("account", account);
+    rows.iter().any(|row| matches!(row.identity.owner, Owner::Source(_)))
 }

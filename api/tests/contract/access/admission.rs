@@ -115,10 +115,19 @@ async fn built_in_ids_are_reserved_unless_they_are_already_stored() {
 async fn ids_that_the_agents_and_sources_of_others_declare_are_reserved() {
     let red = Operator::start().await;
     red.store("source:east", "flock", "blue").await;
-    for id in ["host:blue1", "cluster:east", "node:east:n4", "instance:1234:i-1"] {
+    let spec = ResourceSpec {
+        labels: [("account", Box::from("1234"))].into_iter().collect(),
+        ..ResourceSpec::fed("volume:1234:v-1".parse().unwrap(), ResourceType::Service, "v", "f")
+    };
+    let owner = Owner::Source("source:east".into());
+    let registration = Registration { spec, owner, precondition: Precondition::None };
+    red.node.both.rest.shards.declare(registration, None).await.unwrap();
+    for id in ["host:blue1", "cluster:east", "node:east:n4", "instance:1234:i-1", "budget:east:a"] {
         assert!(red.claim(id).await.problem(403).contains("is reserved"), "{id}");
     }
-    for id in ["host:red1", "service:east", "endpoint:east:web", "node:west:n4"] {
+    for id in
+        ["host:red1", "service:east", "endpoint:east:web", "node:west:n4", "vpn:office:berlin"]
+    {
         assert_eq!(red.claim(id).await.status, 201, "{id}");
     }
     red.put("source:east:web", source("east:web", &json!({"kafka": {}}))).await.problem(400);
