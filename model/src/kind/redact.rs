@@ -78,6 +78,10 @@ impl Kinds {
         let mut found = Vec::new();
         if let Some(kind) = self.of(check) {
             visit(kind.keys, &mut check.document(), "", &mut |value_type, pointer, value| {
+                let is_url = matches!(value_type, ValueType::Url | ValueType::WebSocketUrl);
+                if is_url && value.as_str().is_some_and(|text| url(text) != text) {
+                    found.push(pointer.to_owned());
+                }
                 if let (ValueType::Headers, Some(headers)) = (value_type, value.as_object()) {
                     // A value with a `{{variable}}` gets its secret at run time.
                     let plain = headers.iter().filter(|(name, value)| {

@@ -77,7 +77,9 @@ fn redacted_values_that_are_sent_back_are_restored() {
         "headers": {"X-Api-Key": "k3y", "Accept": "text/html", "X-Token": {"secret": "shop"}}});
     let previous = http(&declared);
     assert!(!format!("{previous:?}").contains("k3y"));
-    assert_eq!(KINDS.plain_secrets(&previous), ["/headers/X-Api-Key"]);
+    let mut plain = KINDS.plain_secrets(&previous);
+    plain.sort();
+    assert_eq!(plain, ["/headers/X-Api-Key", "/url"]);
     let displayed = KINDS.redacted(&previous)["http"].take();
     assert_eq!(
         displayed,
