@@ -86,7 +86,23 @@ fn expand_templates(document: &Value, kinds: Kinds) -> (Value, Vec<Problem>) {
     (tree.value, errors)
 }
 
-/// Removes short keys such as `url`, which are already expanded and are only valid in files.
+/// Moves the short key of one resource, such as `url`, into its check.
+///
+/// # Errors
+/// The problems of that key, with pointers that start at the resource.
+pub fn expand_short_keys(resource: Value, kinds: Kinds) -> Result<Value, Vec<Problem>> {
+    if kinds.targets().into_iter().all(|(key, _)| resource.get(key).is_none()) {
+        return Ok(resource);
+    }
+    let document = serde_json::json!({"resources": [resource]});
+    let (mut expanded, mut problems) = expand_templates(&document, kinds);
+    for problem in &mut problems {
+        problem.pointer = problem.pointer.replacen("/resources/0", "", 1);
+    }
+    if problems.is_empty() { Ok(expanded["resources"][0].take()) } else { Err(problems) }
+}
+
+/// Removes short keys such as `url`, which are already expanded and are not valid in a stored document.
 pub fn remove_short_keys(document: &mut Value, kinds: Kinds) {
     let shorts: Vec<&str> = kinds.targets().into_iter().map(|(target, _)| target).collect();
     let resources = document.get_mut("resources").and_then(Value::as_array_mut);

@@ -49,6 +49,16 @@ pub(super) fn read_one(
     problems: &Problems,
 ) -> Option<ResourceSpec> {
     let NormalizedBody { body, was_read } = round_trip::declaration(body, pointer, problems);
+    // `resource apply` and the dashboard's YAML editor send what a user would write in a file.
+    let body = match config::applied::expand_short_keys(body, kinds) {
+        Ok(body) => body,
+        Err(errors) => {
+            for error in errors {
+                problems.report(format!("{pointer}{}", error.pointer), error.detail);
+            }
+            return None;
+        }
+    };
     let mut decoder = context.decoder(kinds);
     let specifies = |key: &str| was_read && body.get(key).is_some();
     let mut defaults = without_specified(context.defaults.clone(), specifies);
@@ -93,6 +103,19 @@ mod tests {
     use super::*;
 
     const KINDS: Kinds = Kinds::new(&[Kind::of::<checks::tcp::TcpCheck>()]);
+
+    #[test]
+    fn short_key_selects_the_check_as_in_a_file() {
+        let context = DeclarationContext::default();
+        let problems = Problems::default();
+        let read = |body: Value| read_one((&context, KINDS), body, "/3", None, &problems);
+        let mut body = json!({"type": "ENDPOINT", "name": "a", "address": "127.0.0.1:9"});
+        assert_eq!(read(body.clone()).unwrap().check.kind(), "tcp");
+
+        body["check"] = json!({"push": {}});
+        assert!(read(body).is_none());
+        assert_eq!(problems.into_vec()[0].pointer, "/3/address");
+    }
 
     #[test]
     fn returned_resource_is_written_back_without_defaults() {
