@@ -183,7 +183,9 @@ async fn create(
     for problem in crate::rows::items(&saved.body["problems"]) {
         note(&printable(&format!("warning: {}", text(problem, "detail"))));
     }
-    if let Err(error) = test(client, declaration).await {
+    if declaration["probe_agent"].is_string() {
+        note(&format!("the agent runs it; `bellwether describe {id}` shows the result"));
+    } else if let Err(error) = test(client, declaration).await {
         note(&format!("the check is saved, but could not be tested: {error}"));
     }
     Ok(Verdict::Good)

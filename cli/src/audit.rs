@@ -205,12 +205,14 @@ fn table(entries: &Value) -> TableView {
         let record = &entry["deed"];
         let name = text(record, "name");
         let caller = if name.is_empty() { text(record, "who") } else { name };
+        // Changes of tokens are logged even without `auth`, with an empty record.
+        let call = record["call"].as_str().unwrap_or("(a token was changed without `auth`)");
         table.row([
             &local(text(entry, "at")),
             caller,
             text(record, "role"),
             text(record, "from"),
-            text(record, "call"),
+            call,
             text(record, "object"),
             &outcome(record),
         ]);

@@ -85,7 +85,7 @@ pub enum Verb<Create: Args = CreateArgs, Edit: Args = EditArgs, Delete: Args = N
 pub enum CommonVerb {
     /// List the objects and their owners: api or config
     List,
-    /// Print one object as YAML, which `apply` accepts
+    /// Print one object as YAML
     Get(NameArgs),
     /// Print objects as a configuration file
     Export(ExportArgs),

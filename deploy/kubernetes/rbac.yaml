@@ -16,7 +16,7 @@ metadata:
     app.kubernetes.io/instance: bellwether
     app.kubernetes.io/version: "0.4.0"
 ---
-# Read-only access, without Secrets, ConfigMaps or logs. If a permission is missing, `bellwether sources` reports it and
+# Read-only access, without Secrets, ConfigMaps or logs. If a permission is missing, `bellwether source list` names it and
 # the remaining resources are still monitored.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole

@@ -125,7 +125,7 @@ pub(crate) enum Command {
         #[command(subcommand)]
         command: Option<SinksCommand>,
     },
-    /// List and test discovery sources (Kubernetes, clouds)
+    /// List and test the sources that discover resources
     #[command(name = "source", alias = "sources")]
     Sources(SourcesArgs),
     /// Show which service connects to which, and accept suggested dependencies

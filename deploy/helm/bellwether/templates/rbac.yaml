@@ -14,7 +14,7 @@ metadata:
 {{- /* Within one wave, Argo CD would prune the roles of 0.3.0, which have other names, before it creates these. */}}
 {{- $wave := `{ argocd.argoproj.io/sync-wave: "-1" }` }}
 ---
-# Read-only access, without Secrets, ConfigMaps or logs. If a permission is missing, `bellwether sources` reports it and
+# Read-only access, without Secrets, ConfigMaps or logs. If a permission is missing, `bellwether source list` names it and
 # the remaining resources are still monitored.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole

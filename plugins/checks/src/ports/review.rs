@@ -60,7 +60,7 @@ pub fn review(
             Outcome::Failed { severity, reason: format!("{reason}; {found}") }
         }
         Outcome::Passed { .. } if is_confirmed || tolerates_a_failure(resource) => {
-            Outcome::warning(format!("{found}; if intended, run `bellwether ports accept {id}`"))
+            Outcome::warning(format!("{found}; if intended, run `bellwether port accept {id}`"))
         }
         Outcome::Passed { .. } => Outcome::Passed { message: format!("{found}, seen once") },
     };

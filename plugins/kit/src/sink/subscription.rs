@@ -35,7 +35,7 @@ pub enum SubscriptionChange {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SubscriptionError {
     /// No subscription has this name.
-    #[error("there is no subscription {0}; see `bellwether subscriptions list`")]
+    #[error("there is no subscription {0}; see `bellwether subscription list`")]
     NotFound(String),
     /// The operation conflicts with the subscription's current state.
     #[error("{name}: {problem}; {remedy}")]
