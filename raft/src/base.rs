@@ -3,6 +3,7 @@
 #[cfg(feature = "chaos")]
 pub mod chaos;
 pub(crate) mod clock;
+pub(crate) mod cluster_clock;
 pub(crate) mod error;
 pub(crate) mod failpoint;
 pub(crate) mod name;

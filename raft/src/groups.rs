@@ -30,6 +30,7 @@ use tracing::{info, warn};
 use crate::{
     base::{
         clock::Clock,
+        cluster_clock::ClusterClock,
         error::{OpenError, ProposeError},
     },
     command::{BootstrapParams, Command, Reply},
@@ -62,7 +63,7 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 pub(crate) struct Groups {
     identity: Identity,
     cluster: ClusterIdentity,
-    clock: Arc<dyn Clock>,
+    pub(crate) clock: Arc<ClusterClock>,
     /// Group 0, then one per shard.
     pub(crate) all: Vec<Group>,
     _heartbeat: HeartbeatTask,
@@ -90,11 +91,12 @@ impl Groups {
         let synced = watermark_writer::read(side_file.as_ref(), options.accept_data_loss)?;
         let disk = open::open_disk(&options).await?;
         let workers = open::start_workers(&options, &disk)?;
+        let clock = Arc::new(ClusterClock::new(Arc::clone(&options.clock)));
         let shared = Shared {
             node: identity.node_id,
             disk,
             workers: workers.clone(),
-            clock: Arc::clone(&options.clock),
+            clock: Arc::<ClusterClock>::clone(&clock),
             fatal: Arc::clone(&options.fatal),
             disk_space: space.clone(),
             transport: Arc::clone(&options.transport),
@@ -135,7 +137,7 @@ impl Groups {
             identity,
             cluster,
             start: StartupProgress::new(options.clock.wall()),
-            clock: options.clock,
+            clock,
             all: groups,
             _heartbeat: heartbeat_task,
             _elections: elections,
@@ -183,14 +185,14 @@ impl Groups {
         ShardId::of(id, self.shard_count())
     }
 
-    /// The node's wall clock.
+    /// The node's wall clock, or the median of all nodes' if a majority contradicts it.
     pub(crate) fn now(&self) -> WallTime {
         self.clock.wall()
     }
 
-    /// The node's clocks.
+    /// The node's own clocks, uncorrected.
     pub(crate) fn clock(&self) -> &Arc<dyn Clock> {
-        &self.clock
+        &self.clock.local
     }
 
     /// Returns the disk space of the data directory, or `None` for an in-memory node.

@@ -33,6 +33,7 @@ mod store;
 pub use base::chaos;
 pub use base::{
     clock::{Clock, SystemClock},
+    cluster_clock::MAX_SKEW_MS,
     error::{OpenError, ProposeError, ReadError},
     name::GroupName,
     opaque::Opaque,

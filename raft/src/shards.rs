@@ -89,7 +89,7 @@ impl Shards {
         self.groups().shard_of(id)
     }
 
-    /// The node's wall clock.
+    /// The node's wall clock, or the median of all nodes' if a majority contradicts it.
     #[must_use]
     pub fn now(&self) -> WallTime {
         self.groups().now()
@@ -103,10 +103,21 @@ impl Shards {
         clock.is_set.then(|| clock.wall.min(self.now()))
     }
 
-    /// The node's clocks.
+    /// The node's own clocks, uncorrected.
     #[must_use]
     pub fn clock(&self) -> &Arc<dyn Clock> {
         self.groups().clock()
+    }
+
+    /// Sets the wall clocks of the other nodes, each minus this node's [`Clock::boot_millis`] at the same moment.
+    pub fn set_peer_clocks(&self, offsets: Vec<i64>) {
+        self.groups().clock.set_peers(offsets);
+    }
+
+    /// Returns the milliseconds by which this node's clock is ahead, if it is off.
+    #[must_use]
+    pub fn clock_skew(&self) -> Option<i64> {
+        self.groups().clock.skew()
     }
 
     /// Returns the status of every shard on this node.

@@ -100,7 +100,7 @@ fn describe(problem: Problem, node: &str, region: Option<&str>) -> NodeProblem {
             // Rounded, so that each measurement does not change the stored alert.
             let skew = Millis::from_secs((ahead_ms.unsigned_abs() + 500) / 1_000);
             let summary = format!(
-                "the clock of the node {node} is {skew} {direction} the other nodes, so rules may miss samples; \
+                "the clock of the node {node} is {skew} {direction} the other nodes; \
                  check its time synchronization"
             );
             labeled("BellwetherClockSkew", ("node", node), summary)

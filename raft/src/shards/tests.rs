@@ -64,6 +64,20 @@ async fn a_check_that_older_nodes_cannot_decode_is_rejected_until_the_upgrade() 
     assert!(shards.declare(later(), None).await.is_ok());
 }
 
+/// Maintenance windows and the schedules of jobs start by the time in the log.
+#[tokio::test]
+async fn a_leader_whose_clock_is_off_writes_the_time_of_the_majority() {
+    let clock = Arc::new(ManualClock::default());
+    let options = Options { clock: as_clock(&clock), ..Options::in_memory("home", 1) };
+    let shards = Shards::open(options).await.unwrap();
+    let majority = clock.wall().plus(Millis::from_secs(7_200));
+    shards.set_peer_clocks(vec![majority.0 - clock.boot_millis().cast_signed(); 2]);
+    declare(&shards, "a").await.unwrap();
+    assert_eq!(shards.groups().group(ShardId(0)).replica.state.read().head.wall, majority);
+    assert_eq!(shards.now(), majority);
+    assert_eq!(shards.clock_skew(), Some(-7_200_000));
+}
+
 /// Reports a result for the current slot.
 async fn observe(shards: &Shards, id: &ResourceId, passed: bool) -> Result<u64, ProposeError> {
     let shard = shards.shard_of(id);

@@ -140,10 +140,8 @@ async fn schedule(
     let (started, mut lacks_samples) = (leader.now().wall, None);
     loop {
         let now = leader.now();
-        // Differs from `now.wall` if this node's clock is off.
-        let sample_time = leader.shared.history.now();
-        let wait = Millis(interval.0 - sample_time.0.cast_unsigned() % interval.0);
-        let timestamp = sample_time.plus(wait);
+        let wait = Millis(interval.0 - now.wall.0.cast_unsigned() % interval.0);
+        let timestamp = now.wall.plus(wait);
         // The extra millisecond prevents evaluating the same timestamp twice.
         sleep(wait.as_duration() + Duration::from_millis(1)).await;
         // No samples are being stored either, and their absence would resolve alerts.
@@ -151,7 +149,7 @@ async fn schedule(
             debug!(group = group.name, "skipping a rule group, because nothing can be stored");
             continue;
         }
-        let slot = now.at(now.wall.plus(wait));
+        let slot = now.at(timestamp);
         let last = leader
             .shared
             .evaluations

@@ -132,7 +132,6 @@ struct Shared {
     targets: scrape::TargetStates,
     otlp: otlp::State,
     pushes: leader::Writer<push::LastWrite>,
-    clocks: clock::PeerClocks,
     problems: problems::Problems,
     external: external::State,
     /// Limits the outbound requests that peers are sending for this node.
@@ -181,7 +180,6 @@ impl History {
             targets: scrape::TargetStates::default(),
             otlp: otlp::State::default(),
             pushes: leader::Writer::default(),
-            clocks: clock::PeerClocks::default(),
             problems: problems::Problems::default(),
             external: external::State::new(directory.with_file_name("history-queue"), memory),
             failover_calls: Semaphore::new(failover::MAX_CALLS),

@@ -71,7 +71,7 @@ impl History {
     /// Returns the current problems of this node.
     #[must_use]
     pub fn problems(&self) -> Vec<Problem> {
-        let skew = self.0.clock_skew().map(|ahead_ms| Problem::ClockSkew { ahead_ms });
+        let skew = self.0.shards.clock_skew().map(|ahead_ms| Problem::ClockSkew { ahead_ms });
         let mut problems = self.0.problems.reported();
         // The server of `read_url` usually gets its samples by remote write, and its outage should page once.
         let is_reported = self.0.settings.read_url.is_some()
