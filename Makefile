@@ -1,4 +1,4 @@
-.PHONY: help run demo drill cluster pulsar-demo deploy-demo regions-demo package image docs test test-integration test-all verify fix chaos chaos-mutants soak coverage fuzz bench profile
+.PHONY: help run demo demo-light drill cluster deploy-demo dist package image docs test test-integration test-all verify fix chaos chaos-mutants soak coverage fuzz bench profile
 
 help: ## List the targets (default)
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -6,25 +6,25 @@ help: ## List the targets (default)
 run: ## Install build dependencies, build, and monitor this host; ARGS='…' is passed to `bellwether run`, FEATURES=aws adds an SDK
 	@scripts/run $(ARGS)
 
-demo: ## Start a small company with three nodes, and a menu of things to break; ARGS='--parts web redis' selects parts
+demo-light: ## Start three nodes, two teams and a menu of things to break, on the build of `make run` and without root
+	@scripts/estate demo-light $(ARGS)
+
+demo: ## The same with databases, Kubernetes and Pulsar, and as root in three regions; ARGS='--parts web redis' selects parts
 	@scripts/estate demo $(ARGS)
 
-drill: ## Inject each fault of the demo, and check that it pages once; ARGS='switch site+redis' selects faults
+drill: ## Break the demo and its monitor at random, and count the pages; ARGS='--rounds 30 --seed 7'
 	@scripts/estate drill $(ARGS)
 
 cluster: ## Start a three-node cluster on this machine; HISTORY=thanos stores its history in a local Thanos
 	@scripts/cluster
 
-pulsar-demo: ## Demo: consume events from Pulsar while a target and its shard leader fail
-	@scripts/pulsar-demo
-
 deploy-demo: ## Demo: run the Helm chart on real kubelets through failures, an upgrade and scaling; needs root
 	@KEEP='$(KEEP)' scripts/deploy-demo
 
-regions-demo: ## Demo: run five nodes in three regions and partition one region; needs root
-	@scripts/regions-demo
+dist: ## Build a release for glibc 2.28 and later: archives, Debian and RPM packages, images, the chart and checksums
+	@scripts/dist
 
-package: ## Build a Debian package with a systemd unit, and print its path; BIN=bellwether-agent selects the agent
+package: ## Build a Debian package for this system, and print its path; BIN=bellwether-agent selects the agent, FORMAT=rpm an RPM
 	@scripts/package
 
 image: ## Build a container image, without a daemon, and print its path; BIN=bellwether-agent selects the agent

@@ -8,10 +8,11 @@ import socket
 import sys
 from pathlib import Path
 
-from . import drill, menu, parts, retention, upgrade
+from . import drill, menu, parts, regions, retention, upgrade
 from .cluster import PORTS
 from .company import Company
-from .system import EstateError, Process, forward, log, run
+from .parts import monitor, web
+from .system import ISOLATED, EstateError, Process, forward, log
 
 CLONE_NEWNET = 0x40000000
 
@@ -20,52 +21,53 @@ def listen() -> list[socket.socket]:
     try:
         return [socket.create_server(("127.0.0.1", port)) for port in PORTS.values()]
     except OSError as error:
-        raise EstateError(f"{error.strerror}; stop the other node first") from error
+        raise EstateError(f"{error.strerror}; stop the other demo first") from error
 
 
-def isolate(listeners: list[socket.socket]) -> None:
+def isolate(binaries: Path, listeners: list[socket.socket]) -> None:
     """Moves to a new network namespace, which only the listeners lead into. Must run before any thread starts."""
     if ctypes.CDLL(None, use_errno=True).unshare(CLONE_NEWNET):
         raise EstateError(f"cannot create a network namespace: {os.strerror(ctypes.get_errno())}")
-    run("ip", "link", "set", "lo", "up")
-    for listener in listeners:
-        forward(listener)
+    regions.build(binaries)
+    for listener, address in zip(listeners, regions.ADDRESS.values(), strict=False):
+        forward(listener, address)
 
 
 def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="scripts/estate")
     parser.add_argument("--binaries", type=Path, required=True, help=argparse.SUPPRESS)
-    parser.add_argument("--isolated", action="store_true", help=argparse.SUPPRESS)
     estate = argparse.ArgumentParser(add_help=False)
     estate.add_argument("--parts", nargs="+", choices=parts.PARTS, default=list(parts.PARTS), help="default: all")
     commands = parser.add_subparsers(dest="command", required=True)
     commands.add_parser("demo", parents=[estate])
-    rounds = commands.add_parser("drill", parents=[estate])
-    rounds.add_argument("rounds", nargs="*", default=drill.ROUNDS, help="such as: switch site+redis/leader")
-    rounds.add_argument("--hold", type=int, default=drill.HOLD_SECONDS, help="seconds per round; default: %(default)s")
-    commands.add_parser("upgrade").add_argument("old", type=Path, help="the absolute path of a binary of 0.2.0")
+    drill.add_arguments(commands.add_parser("drill", parents=[estate]))
+    upgrading = commands.add_parser("upgrade")
+    upgrading.add_argument("old", type=Path, help="the absolute path of bellwether 0.3.0, beside its bellwether-agent")
+    upgrading.add_argument(
+        "--parts", nargs="*", choices=upgrade.PARTS, default=list(upgrade.PARTS), help="default: all"
+    )
     commands.add_parser("retention").add_argument("--days", type=int, default=40, help="default: %(default)s")
-    arguments = parser.parse_args()
-    known = drill.fault_names(drill.ROUNDS)
-    if arguments.command == "drill" and (unknown := drill.fault_names(arguments.rounds) - known):
-        parser.error(f"unknown fault `{min(unknown)}`; expected one of: {', '.join(sorted(known))}")
-    return arguments
+    return parser.parse_args()
 
 
 def execute(arguments: argparse.Namespace) -> bool:
-    if arguments.isolated:
-        isolate(listen() if arguments.command == "demo" else [])
+    if ISOLATED:
+        isolate(arguments.binaries, listen() if arguments.command == "demo" else [])
     else:
         for listener in listen():
             listener.close()
-    company = Company(arguments.binaries, arguments.isolated)
+    company = Company(arguments.binaries)
     if arguments.command == "upgrade":
-        return upgrade.run(company, arguments.old)
+        return upgrade.run(company, arguments.old, arguments.parts)
     if arguments.command == "retention":
         return retention.run(company, arguments.days)
+    if arguments.command == "demo":
+        web.start_cdn(company)
+    if arguments.command == "drill":
+        monitor.prepare_clocks(company)
     parts.start(company, arguments.parts)
     if arguments.command == "drill":
-        return drill.run(company, arguments.rounds, arguments.hold)
+        return drill.run(company, arguments)
     menu.run(company)
     return True
 

@@ -1,12 +1,14 @@
 """The state that the parts of the estate share: the monitor's configuration and the faults."""
 
+import secrets
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
 from .chat import Chat
-from .cluster import Cluster, url
-from .system import Json
+from .cluster import Cluster, public_url
+from .system import Json, Process
+from .topic import Topic
 
 TEAMS = ["shop", "data", "network", "platform", "monitoring"]
 Step = Callable[[], object]
@@ -34,13 +36,17 @@ class Fault:
 
 
 class Company:
-    def __init__(self, binaries: Path, isolated: bool) -> None:
+    def __init__(self, binaries: Path) -> None:
         self.binaries = binaries
-        # Whether the estate has its own network and mount namespaces.
-        self.isolated = isolated
         self.chat = Chat()
         self.cluster = Cluster(binaries / "bellwether")
         self.faults: dict[str, Fault] = {}
+        # The password of all users, and the token of each.
+        self.password = secrets.token_hex(8)
+        self.tokens: dict[str, str] = {}
+        # These exist if the parts `history` and `pulsar` run.
+        self.store: Process | None = None
+        self.topic: Topic | None = None
         # The steps that need the cluster.
         self.after_start: list[Step] = []
         self.config: Json = {
@@ -50,7 +56,7 @@ class Company:
             "secrets": {},
             "targets": {"allow": ["127.0.0.1"]},
             "alerts": {
-                "external_url": url("n1"),
+                "external_url": public_url("n1"),
                 "evaluation_interval": "5s",
                 "receivers": [self.chat.receiver(team) for team in [*TEAMS, "unrouted"]],
                 "route": {
@@ -73,14 +79,20 @@ class Company:
         jobs = self.config.setdefault("history", {}).setdefault("scrape_configs", [])
         jobs.append({"scrape_interval": "5s", **keys})
 
+    def rule(self, team: str, group: str, rule: Json) -> None:
+        self.config["alerts"].setdefault("rule_groups", []).append(
+            {"name": group, "scope": f"team={team}", "rules": [rule]}
+        )
+
     def route(self, team: str, matcher: str) -> None:
         """Routes the objects of Kubernetes or a cloud, which do not have the labels of their source."""
         self.config["alerts"]["route"]["routes"].append({"matchers": [matcher], "receiver": team})
 
     def secret(self, name: str, value: str, origins: list[str]) -> None:
-        Path(f"{name}.secret").touch(0o600)
-        Path(f"{name}.secret").write_text(value)
-        self.config["secrets"][name] = {"file": f"{name}.secret", "origins": origins}
+        Path("secrets").mkdir(exist_ok=True)
+        Path(f"secrets/{name}").touch(0o600)
+        Path(f"secrets/{name}").write_text(value)
+        self.config["secrets"][name] = {"file": f"secrets/{name}", "origins": origins}
 
     def in_maintenance(self, title: str, resource: str, fault: Fault) -> Fault:
         """Turns a fault into planned work. The window ends right after the repair, as in a deployment script."""

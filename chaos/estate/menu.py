@@ -6,9 +6,23 @@ import time
 from collections.abc import Iterator
 from pathlib import Path
 
-from .cluster import url
+from . import teams
+from .cluster import public_url
 from .company import Company
-from .system import EstateError, log
+from .regions import REGIONS
+from .system import ISOLATED, EstateError, log
+
+
+def show_access(company: Company) -> None:
+    others = ", ".join(f"{REGIONS[node]}: {public_url(node)}" for node in ["n2", "n3"])
+    log(f"\nDashboard      {public_url('n1')}/ui/ ({others})")
+    if ISOLATED:
+        log("               Your browser warns about the certificate, because the demo has its own CA.")
+    log(f"Sign in        as admin, or as the team {' or '.join(teams.LIMITED)}, with the password {company.password}")
+    log(f"Command line   {Path.cwd()}/as-admin status (also {', '.join(f'as-{team}' for team in teams.LIMITED)})")
+    if "status_pages" in company.config:
+        log(f"Status page    {public_url('n1')}/status/shop")
+    log(f"Files          {Path.cwd()}: bellwether.yaml, the logs, and the full notifications in chat.log")
 
 
 def show(company: Company, active: set[str]) -> None:
@@ -20,6 +34,10 @@ def show(company: Company, active: set[str]) -> None:
         for name, fault in company.faults.items():
             if (fault.page is None) == planned:
                 log(f"  {name:15} {fault.title}{' (active)' * (name in active)}")
+    log(f"\nCommands:\n  {'reload':15} Copy bellwether.yaml to the nodes after you have edited it, and reload")
+    if company.topic:
+        log(f"  {'topic':15} Verify that the Pulsar consumer has received every event, in order")
+    show_access(company)
     log("\nType a name to start it, and again to end it. Enter shows this menu. Ctrl-C stops everything.")
 
 
@@ -33,26 +51,30 @@ def read_lines() -> Iterator[str]:
                 yield line.decode(errors="replace")
 
 
+def execute(company: Company, active: set[str], name: str) -> None:
+    if not name:
+        show(company, active)
+    elif name == "reload":
+        company.cluster.distribute()
+        log(company.cluster.cli("config", "reload").strip())
+    elif name == "topic" and company.topic:
+        log(company.topic.verify(seconds=10))
+    elif fault := company.faults.get(name):
+        (fault.repair if name in active else fault.inject)()
+        active ^= {name}
+        log(f"{'Started' if name in active else 'Ended'}: {fault.title}")
+    else:
+        log(f"Unknown name `{name}`. Press Enter for the menu.")
+
+
 def run(company: Company) -> None:
-    log(f"\nDashboard      {url('n1')}/ui/ (the other nodes: {url('n2')}, {url('n3')})")
-    if "status_pages" in company.config:
-        log(f"Status page    {url('n1')}/status/shop")
-    log(f"Command line   {company.cluster.binary} status")
-    log(f"Chat           appears below, and in full in chat.log\nFiles          {Path.cwd()}")
     active: set[str] = set()
     show(company, active)
     for line in read_lines():
         name = line.strip().lower()
-        if not name:
-            show(company, active)
-        elif not (fault := company.faults.get(name)):
-            log(f"Unknown name `{name}`. Press Enter for the menu.")
-        else:
-            try:
-                (fault.repair if name in active else fault.inject)()
-                active ^= {name}
-                log(f"{'Started' if name in active else 'Ended'}: {fault.title}")
-            except (EstateError, OSError) as error:
-                log(f"{name} failed, perhaps because of another active fault: {error}")
+        try:
+            execute(company, active, name)
+        except (EstateError, OSError) as error:
+            log(f"{name} failed{', perhaps because of an active fault' * bool(active)}: {error}")
     while not sys.stdin.isatty():
         time.sleep(0.5)

@@ -14,6 +14,10 @@ from pathlib import Path
 from typing import Any, ClassVar
 
 ROOT = Path(__file__).resolve().parents[2]
+# Whether scripts/estate has given the estate its own namespaces, which needs root.
+ISOLATED = bool(os.environ.get("ESTATE_ISOLATED"))
+# The address of the estate's servers. Nodes do not stand in for each other to reach a loopback address.
+HOST = "192.0.2.100" if ISOLATED else "127.0.0.1"
 Json = dict[str, Any]
 
 
@@ -29,11 +33,19 @@ def log(text: str) -> None:
     print(text, file=sys.stderr, flush=True)
 
 
-def run(*command: object, stdin: str = "", check: bool = True, timeout: float = 120) -> str:
-    """Runs a command and returns its output."""
+def run(*command: object, stdin: str = "", check: bool = True, timeout: float = 120, env: Json | None = None) -> str:
+    """Runs a command and returns its output. `env` has additional variables."""
     words = [str(word) for word in command]
     try:
-        result = subprocess.run(words, input=stdin, capture_output=True, text=True, timeout=timeout, check=False)
+        result = subprocess.run(
+            words,
+            input=stdin,
+            capture_output=True,
+            text=True,
+            timeout=timeout,
+            check=False,
+            env=os.environ | (env or {}),
+        )
     except (OSError, subprocess.TimeoutExpired) as error:
         raise EstateError(str(error)) from error
     if check and result.returncode:
@@ -131,7 +143,7 @@ class Process:
 
 
 class Server(ThreadingHTTPServer):
-    """An HTTP server on a free loopback port. `respond` maps a path and a request body to a status and a text."""
+    """An HTTP server on a free port. `respond` maps a path and a request body to a status and a text."""
 
     request_queue_size = 1024
 
@@ -153,13 +165,14 @@ class Server(ThreadingHTTPServer):
                 with contextlib.suppress(ConnectionError):
                     super().handle()
 
-        super().__init__(("127.0.0.1", 0), Handler)
-        self.url = f"http://127.0.0.1:{self.server_port}"
+        super().__init__((HOST, 0), Handler)
+        self.address = f"{HOST}:{self.server_port}"
+        self.url = f"http://{self.address}"
         background(self.serve_forever)
 
 
-def forward(listener: socket.socket) -> None:
-    """Connects the listener's clients to the same port on the loopback interface of the current namespace."""
+def forward(listener: socket.socket, address: str) -> None:
+    """Connects the listener's clients to the same port of an address in the current namespace."""
 
     def copy(source: socket.socket, sink: socket.socket) -> None:
         with contextlib.suppress(OSError):
@@ -170,7 +183,7 @@ def forward(listener: socket.socket) -> None:
 
     def accept() -> None:
         client, _ = listener.accept()
-        server = socket.create_connection(("127.0.0.1", listener.getsockname()[1]))
+        server = socket.create_connection((address, listener.getsockname()[1]))
         background(lambda: copy(client, server))
         background(lambda: copy(server, client))
 

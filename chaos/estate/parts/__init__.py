@@ -1,8 +1,9 @@
 """The parts of the estate. Each `start` runs its servers, declares them to the monitor, and adds its faults."""
 
+from .. import teams
 from ..company import Company
 from ..system import UnavailableError, log
-from . import cart, cloud, job, kubernetes, monitor, office, postgres, redis, web
+from . import cart, cloud, history, job, kubernetes, monitor, office, postgres, pulsar, redis, web
 
 PARTS = {
     "web": web.start,
@@ -13,6 +14,8 @@ PARTS = {
     "office": office.start,
     "kubernetes": kubernetes.start,
     "cloud": cloud.start,
+    "history": history.start,
+    "pulsar": pulsar.start,
 }
 
 
@@ -24,7 +27,9 @@ def start(company: Company, names: list[str]) -> None:
         except UnavailableError as reason:
             log(f"  left out: {reason}")
     log("Starting three Bellwether nodes")
+    teams.scope_receivers(company)
     monitor.start(company)
     for step in company.after_start:
         step()
+    teams.invite(company)
     company.cluster.wait_until_healthy()

@@ -4,9 +4,9 @@ import json
 import urllib.request
 
 from ..company import Company, Fault, Page
-from ..system import Process, Server, component, repeat
+from ..system import HOST, Process, Server, component, repeat
 
-LOGS_ADDRESS = "127.0.0.1:7454"
+LOGS_ADDRESS = f"{HOST}:7454"
 GOOD_VERSION = "1.4.1"
 BAD_VERSION = "1.4.2"
 LABELS = {"team": "shop", "service": "cart"}
@@ -60,13 +60,13 @@ def start(company: Company) -> None:
         cart.version = version
 
     company.resource("shop", "ENDPOINT", "cart", url=server.url, labels=LABELS)
-    targets = [{"targets": [f"127.0.0.1:{server.server_port}"], "labels": LABELS}]
-    company.scrape(job_name="cart", static_configs=targets)
+    targets = [{"targets": [server.address], "labels": LABELS}]
+    company.scrape(job_name="cart", scope="team=shop", static_configs=targets)
     lines = ['service:="${labels.service}" level:error']
     company.config["history"]["log_stores"] = [
         {"name": "victoria", "type": "vlogs", "url": f"http://{LOGS_ADDRESS}", "lines": lines}
     ]
-    company.config["alerts"]["rule_groups"] = [{"name": "cart", "rules": [RULE]}]
+    company.rule("shop", "cart", RULE)
     company.faults["deployment"] = Fault(
         "A bad deployment breaks coupons; its incident shows the change, the error rate and the logs",
         Page("shop", "[Cc]art", "fails"),

@@ -5,9 +5,9 @@ monitor ── core ══ floor ── files
           branch   printer
 """
 
-import os
 from pathlib import Path
 
+from ..regions import ip, on
 from ..system import Process, component, program, run
 
 NUMBERS = {"monitor": 100, "core": 1, "floor": 2, "files": 11, "printer": 12, "branch": 13}
@@ -42,28 +42,16 @@ printf "configure %s\\n" "system hostname $0" "lldp tx-interval 2" >/run/lldpd.c
 exec "$@" -d -x -X tcp:127.0.0.1:705 -O /run/lldpd.conf"""
 
 
-def on(machine: str) -> list[object]:
-    """Returns the prefix that runs a command on a machine."""
-    return ["nsenter", f"--net=/run/netns/{machine}"]
-
-
-def ip(machine: str, command: str) -> None:
-    run("ip", "-n", machine, *command.split())
-
-
 def set_links(state: str, *ports: str) -> None:
     run("ip", "-n", "cables", "-batch", "-", stdin="".join(f"link set {port} {state}\n" for port in ports))
 
 
 def build() -> None:
-    Path("/run/netns").mkdir(exist_ok=True)
-    run("mount", "-t", "tmpfs", "none", "/run/netns")
-    run("ip", "netns", "attach", "monitor", os.getpid())
     for name in {"cables", *ADDRESS} - {"monitor"}:
         run("ip", "netns", "add", name)
     for name, address in ADDRESS.items():
         ip(name, "link set lo up")
-        ip(name, f"address add {address}/32 dev lo")
+        ip(name, f"address replace {address}/32 dev lo")
         run(*on(name), "sh", "-ec", ROUTING)
     for number, (near, far, behind) in enumerate(CABLES):
         # With a bridge between them, both ports can lose their link while they are enabled. Bit 14 forwards LLDP.

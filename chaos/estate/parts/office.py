@@ -2,16 +2,16 @@
 
 import json
 import secrets
-import socket
 import sys
 import tempfile
 from pathlib import Path
 
-from ..cluster import PORTS
+from ..cluster import PORTS, url
 from ..company import Company, Fault, Page
-from ..system import ROOT, EstateError, Process, UnavailableError, component, forward, log, run, wait_until
+from ..regions import on
+from ..system import ISOLATED, ROOT, EstateError, Process, UnavailableError, component, log, run, wait_until
 from . import network
-from .network import ADDRESS, on, set_links
+from .network import ADDRESS, set_links
 
 FLOOR = f"device:lan:{ADDRESS['floor']}"
 
@@ -25,13 +25,10 @@ def cut(title: str, page: Page, *ports: str) -> Fault:
 
 
 def start(company: Company) -> None:
-    if not company.isolated:
+    if not ISOLATED:
         raise UnavailableError("switches, agents and containers need root and namespaces")
     network.build()
     start_switches(company)
-    company.config["listen"] = {"hosts": [ADDRESS["monitor"]]}
-    for number in PORTS.values():
-        forward(socket.create_server((ADDRESS["monitor"], number)))
     Path("agent.yaml").write_text("{}")
     for name, step in {"the containers": start_containers, "the file server's disk": mount_disk}.items():
         try:
@@ -89,7 +86,7 @@ def add_agent(company: Company, name: str, switch_port: str) -> None:
 
     def enrol() -> None:
         Path(f"{name}.token").write_text(company.cluster.json("agent", "token", "create")["token"])
-        servers = [f"--server=http://{ADDRESS['monitor']}:{number}" for number in PORTS.values()]
+        servers = [f"--server={url(node)}" for node in PORTS]
         options = f"--name {name} --data-dir {name} --config agent.yaml --token-file {name}.token"
         Process(name, *on(name), company.binaries / "bellwether-agent", *servers, *options.split())
 

@@ -8,10 +8,10 @@ import tempfile
 from pathlib import Path
 
 from ..company import Company, Fault, Page
-from ..system import Process, component, program, repeat, run, wait_until
+from ..system import HOST, Process, component, program, repeat, run, wait_until
 
 NOBODY = 65534
-SETTINGS = """listen_addresses = '127.0.0.1'
+SETTINGS = f"""listen_addresses = '{HOST}'
 unix_socket_directories = ''
 shared_preload_libraries = 'pg_stat_statements'
 shared_buffers = 16MB
@@ -34,11 +34,12 @@ class Pair:
             os.chown(self.home, NOBODY, NOBODY)
             self.prefix += ["setpriv", f"--reuid={NOBODY}", f"--regid={NOBODY}", "--clear-groups"]
         self.password = password = secrets.token_hex()
-        os.environ.update(PGHOST="127.0.0.1", PGUSER="postgres", PGDATABASE="postgres", PGPASSWORD=password)
+        os.environ.update(PGHOST=HOST, PGUSER="postgres", PGDATABASE="postgres", PGPASSWORD=password)
         (self.home / "password").write_text(password)
         options = "-U postgres -A scram-sha-256 --pwfile password -E UTF8 --no-locale --no-sync --wal-segsize=1"
         run(*self.command("initdb"), "-D", self.primary, *options.split())
         (self.home / f"{self.primary}/postgresql.conf").write_text(SETTINGS)
+        (self.home / f"{self.primary}/pg_hba.conf").write_text("host all,replication all all scram-sha-256\n")
         self.serve(self.primary)
         self.sql(self.primary, f"CREATE ROLE mon LOGIN PASSWORD '{password}' IN ROLE pg_monitor")
         self.sql(self.primary, "CREATE EXTENSION pg_stat_statements; CREATE TABLE orders (at timestamptz)")
@@ -68,9 +69,9 @@ class Pair:
 def start(company: Company) -> None:
     pair = Pair()
     repeat(5, lambda: pair.sql(pair.primary, "INSERT INTO orders VALUES (now())"))
-    company.secret("postgres", pair.password, [f"127.0.0.1:{port}" for port in pair.servers])
+    company.secret("postgres", pair.password, [f"{HOST}:{port}" for port in pair.servers])
     for number, port in enumerate(pair.servers, 1):
-        check = {"address": f"127.0.0.1:{port}", "user": "mon", "password_secret": "postgres"}
+        check = {"address": f"{HOST}:{port}", "user": "mon", "password_secret": "postgres"}
         company.resource("data", "DATABASE", f"orders-{number}", check={"postgres": check})
     company.faults["failover"] = Fault(
         "The PostgreSQL primary crashes, and its replica is promoted",

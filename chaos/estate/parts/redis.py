@@ -6,14 +6,14 @@ import socket
 from pathlib import Path
 
 from ..company import Company, Fault, Page
-from ..system import Process, Server, component, program, run
+from ..system import HOST, Process, Server, component, program, run
 
 PORT = 7453
 
 
 def checkout(_path: str, _body: bytes) -> tuple[int, str]:
     try:
-        socket.create_connection(("127.0.0.1", PORT)).close()
+        socket.create_connection((HOST, PORT)).close()
     except OSError:
         return 500, "the session store is unavailable"
     return 200, "ok"
@@ -22,15 +22,15 @@ def checkout(_path: str, _body: bytes) -> tuple[int, str]:
 def start(company: Company) -> None:
     redis = component("redis")
     password = os.environ["REDISCLI_AUTH"] = secrets.token_hex()
-    company.secret("redis", password, [f"127.0.0.1:{PORT}"])
-    Path("redis.conf").write_text(f'bind 127.0.0.1\nport {PORT}\nsave ""\nrequirepass {password}\n')
+    company.secret("redis", password, [f"{HOST}:{PORT}"])
+    Path("redis.conf").write_text(f'bind {HOST}\nport {PORT}\nsave ""\nrequirepass {password}\n')
     server = Process("redis", *program(redis, "redis-server"), "redis.conf")
     server.wait_for("Ready to accept")
 
     def limit_memory(size: str) -> None:
-        run(*program(redis, "redis-cli"), "-p", PORT, "config", "set", "maxmemory", size)
+        run(*program(redis, "redis-cli"), "-h", HOST, "-p", PORT, "config", "set", "maxmemory", size)
 
-    check = {"address": f"127.0.0.1:{PORT}", "password_secret": "redis"}
+    check = {"address": f"{HOST}:{PORT}", "password_secret": "redis"}
     company.resource("data", "DATABASE", "sessions", check={"redis": check})
     company.resource("shop", "ENDPOINT", "checkout", url=Server(checkout).url, depends_on=["database:sessions"])
     company.faults["redis"] = Fault(

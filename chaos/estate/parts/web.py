@@ -1,14 +1,15 @@
 """Web sites with metrics, a certificate and a status page."""
 
-import json
 import os
+import shutil
 import time
 from pathlib import Path
 
 from ..company import Company, Fault, Page
-from ..system import Process, Server, run
+from ..regions import REGIONS
+from ..system import HOST, Process, Server, log, run
 
-TLS_ADDRESS = "127.0.0.1:7443"
+TLS_ADDRESS = f"{HOST}:7443"
 
 
 def start(company: Company) -> None:
@@ -32,25 +33,36 @@ def start(company: Company) -> None:
     for name in sites:
         company.resource("shop", "ENDPOINT", name, url=f"{server.url}/{name}")
     components = [{"name": name.title(), "resources": [f"endpoint:{name}"]} for name in sites]
-    company.config["status_pages"] = [{"name": "shop", "title": "Shop status", "components": components}]
-    targets = [{"targets": [f"127.0.0.1:{server.server_port}"]}]
-    company.scrape(job_name="shop", static_configs=targets)
+    company.config["status_pages"] = [
+        {"name": "shop", "scope": "team=shop", "title": "Shop status", "components": components}
+    ]
+    targets = [{"targets": [server.address]}]
+    company.scrape(job_name="shop", scope="team=shop", static_configs=targets)
     rule = {
         "alert": "PaymentsDeclined",
         "expr": "rate(payments_declined_total[30s]) > 1",
         "for": "10s",
-        "labels": {"team": "shop", "severity": "critical"},
+        "labels": {"severity": "critical"},
         "annotations": {"summary": "Payments are being declined"},
     }
-    Path("rules.yml").write_text(json.dumps({"groups": [{"name": "shop", "rules": [rule]}]}))
-    company.config["alerts"]["rule_files"] = ["rules.yml"]
+    company.rule("shop", "shop", rule)
     company.faults |= {
         "site": fault("shop", "The shop returns errors", Page("shop", "shop is", "503")),
         "hang": fault("search", "The search hangs", Page("shop", "search is", "time|within")),
         "payments": fault("payments", "Payments fail, which only a metric shows", Page("shop", "Payments", "eclined")),
         "deploy": company.in_maintenance("The blog is down for a deployment", "endpoint:blog", fault("blog", "", None)),
     }
-    start_tls(company)
+    if shutil.which("openssl"):
+        start_tls(company)
+    else:
+        log("  left out the certificate: openssl is not installed")
+
+
+def start_cdn(company: Company) -> None:
+    """Adds a site that each region checks for itself, so that a region that is cut off shows as UNKNOWN."""
+    server = Server(lambda _path, _body: (200, "ok"))
+    for region in REGIONS.values():
+        company.resource("shop", "ENDPOINT", f"cdn-{region}", url=server.url, probe_region=region)
 
 
 def start_tls(company: Company) -> None:
@@ -76,8 +88,10 @@ def start_tls(company: Company) -> None:
 
     request = "req -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes"
     openssl(f"{request} -x509 -days 900 -subj /CN=company -keyout web-ca/ca.key -out web-ca/ca.pem")
-    openssl(f"{request} -subj /CN=login -addext subjectAltName=IP:127.0.0.1 -keyout login.key -out login.csr")
-    issue("-days 90")
+    openssl(f"{request} -subj /CN=login -addext subjectAltName=IP:{HOST} -keyout login.key -out login.csr")
+    # Backdated by an hour for clocks that are behind, as by public CAs.
+    valid = time.strftime("-days 90 -startdate %y%m%d%H%M%SZ", time.gmtime(time.time() - 3600))
+    issue(valid)
     serve = f"openssl s_server -www -quiet -accept {TLS_ADDRESS} -cert login.pem -key login.key"
     server = Process("login", *serve.split())
     # The checks of a cluster cannot name a `ca_file`.
@@ -87,5 +101,5 @@ def start_tls(company: Company) -> None:
         "The certificate of the login expires",
         Page("shop", "login is", "expired"),
         lambda: replace("-startdate 200101000000Z -enddate 200401000000Z"),
-        lambda: replace("-days 90"),
+        lambda: replace(valid),
     )

@@ -1,0 +1,41 @@
+"""The two teams that have their own users, tokens and receivers, as in docs/operate/teams.md."""
+
+import re
+import shlex
+from pathlib import Path
+
+from .cluster import CA_FILE, public_url
+from .company import Company
+
+# The user of each team has the team's name.
+LIMITED = ["shop", "data"]
+
+
+def scope_receivers(company: Company) -> None:
+    for receiver in company.config["alerts"]["receivers"]:
+        if receiver["name"] in LIMITED:
+            receiver["scope"] = f"team={receiver['name']}"
+
+
+def invite(company: Company) -> None:
+    add_user(company, "admin", ["--role=admin"])
+    for team in LIMITED:
+        add_user(company, team, ["--role=operator", f"--selector=team={team}"])
+
+
+def add_user(company: Company, name: str, rights: list[str]) -> None:
+    """Creates a user and accepts the invitation. The script as-NAME runs commands with the same rights."""
+    cluster = company.cluster
+    link = cluster.cli("user", "create", name, *rights).strip()
+    cluster.request("/auth/set-password", {"key": re.split("[#=]", link)[-1], "password": company.password})
+    company.tokens[name] = cluster.cli("token", "create", f"{name}-cli", *rights).strip()
+    Path(f"{name}.token").touch(0o600)
+    Path(f"{name}.token").write_text(company.tokens[name])
+    command = [
+        f"BELLWETHER_SERVER={public_url('n1')}",
+        f"BELLWETHER_CA_FILE={Path.cwd() / CA_FILE}",
+        f"BELLWETHER_TOKEN_FILE={Path.cwd() / name}.token",
+        str(cluster.binary),
+    ]
+    Path(f"as-{name}").touch(0o700)
+    Path(f"as-{name}").write_text(f'#!/bin/sh\nexec env {shlex.join(command)} "$@"\n')
