@@ -1,8 +1,12 @@
 //! A rustls configuration from certificates in memory, with the options of Prometheus's `tls_config`. It accepts the
 //! same certificates as checks do.
 
-use std::sync::Arc;
+use std::{
+    sync::{Arc, OnceLock},
+    time::{Duration, Instant},
+};
 
+use parking_lot::Mutex;
 use rustls::{
     CertificateError, ClientConfig, Error, OtherError,
     crypto::{CryptoProvider, aws_lc_rs},
@@ -17,6 +21,10 @@ use super::{
     pem, reasons,
     verifier::ChainVerifier,
 };
+
+/// Time for which further clients share one reading of the system's CAs. It is the default scrape interval of
+/// Prometheus, within which all jobs connect for the first time.
+const SYSTEM_CAS_TTL: Duration = Duration::from_secs(60);
 
 /// TLS settings of a client. Certificates and keys are the contents of their files.
 #[derive(Clone, Default, PartialEq, Eq)]
@@ -36,7 +44,7 @@ pub struct TlsOptions {
 }
 
 impl TlsOptions {
-    /// Builds the configuration. Blocks while it reads the system's CAs.
+    /// Builds the configuration. The system's CAs are read at the first handshake.
     ///
     /// # Errors
     /// A certificate, the key or the server name is invalid.
@@ -84,20 +92,31 @@ impl TlsOptions {
             return Ok(Verification::Never);
         }
         let chain = match &self.ca {
-            Some(ca) => Some(
+            Some(ca) => OnceLock::from(Arc::new(
                 pem::certificates(ca)
                     .and_then(|found| ChainVerifier::from_ca_file(found, provider))
                     .ok_or("the CA file contains no usable PEM certificate")?,
-            ),
-            None => system_verifier(provider),
+            )),
+            None => OnceLock::new(),
         };
         let name = self.server_name.as_deref().map(Identity::new).transpose()?;
         Ok(Verification::Immediate(Trust { chain, name, describes_errors }))
     }
 }
 
-fn system_verifier(provider: &CryptoProvider) -> Option<ChainVerifier> {
-    ChainVerifier::of(&rustls_native_certs::load_native_certs().certs, provider)
+/// Reads and parses hundreds of files, unless another client has just done so.
+fn system_verifier() -> Option<Arc<ChainVerifier>> {
+    static LATEST: Mutex<Option<(Instant, Arc<ChainVerifier>)>> = Mutex::new(None);
+    let mut latest = LATEST.lock();
+    if let Some((read_at, verifier)) = &*latest
+        && read_at.elapsed() < SYSTEM_CAS_TTL
+    {
+        return Some(Arc::clone(verifier));
+    }
+    let certificates = rustls_native_certs::load_native_certs().certs;
+    let verifier = Arc::new(ChainVerifier::of(&certificates, &aws_lc_rs::default_provider())?);
+    *latest = Some((Instant::now(), Arc::clone(&verifier)));
+    Some(verifier)
 }
 
 /// Pairs a certificate with its key. rustls's own comparison rejects certificates of version 1.
@@ -135,13 +154,20 @@ fn typed(error: webpki::Error) -> CertificateError {
 /// The CAs and the name that a server must have.
 #[derive(Debug)]
 pub(super) struct Trust {
-    /// Absent on a system without CAs, which must still reach servers without TLS.
-    chain: Option<ChainVerifier>,
+    /// Without a CA file, empty until a handshake finds the system's CAs. Many clients never use TLS.
+    chain: OnceLock<Arc<ChainVerifier>>,
     name: Option<Identity>,
     describes_errors: bool,
 }
 
 impl Trust {
+    fn verifier(&self) -> Option<&Arc<ChainVerifier>> {
+        self.chain.get().or_else(|| {
+            let system = system_verifier()?;
+            Some(self.chain.get_or_init(|| system))
+        })
+    }
+
     pub(super) fn verify(
         &self,
         leaf: &CertificateDer<'_>,
@@ -150,14 +176,7 @@ impl Trust {
     ) -> Result<(), Error> {
         let no_roots =
             "this system has no root certificates; install ca-certificates or set ca_file";
-        // Clients are cached, and the system's CAs may have been installed since this one was built.
-        let installed = if self.chain.is_none() {
-            system_verifier(&aws_lc_rs::default_provider())
-        } else {
-            None
-        };
-        let verifier = self.chain.as_ref().or(installed.as_ref());
-        let verifier = verifier.ok_or_else(|| Error::General(no_roots.to_owned()))?;
+        let verifier = self.verifier().ok_or_else(|| Error::General(no_roots.to_owned()))?;
         let name = self.name.as_ref().map_or_else(|| host.to_owned(), |own| own.name.clone());
         let mut chain = vec![leaf.clone().into_owned()];
         chain.extend(others.iter().map(|other| other.clone().into_owned()));
@@ -176,6 +195,18 @@ mod tests {
     use rcgen::generate_simple_self_signed;
 
     use super::*;
+
+    #[test]
+    fn clients_read_the_system_cas_on_demand_and_share_them() {
+        let trust = || {
+            let built = TlsOptions::default().verification(&aws_lc_rs::default_provider(), true);
+            let Ok(Verification::Immediate(trust)) = built else { panic!("{built:?}") };
+            trust
+        };
+        let first = trust();
+        assert!(first.chain.get().is_none());
+        assert_eq!(first.verifier().map(Arc::as_ptr), trust().verifier().map(Arc::as_ptr));
+    }
 
     #[test]
     fn errors_name_the_unusable_part() {
