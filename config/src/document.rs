@@ -31,6 +31,7 @@ pub struct Document {
     problems: Vec<ConfigProblem>,
     /// The directory of the main file.
     base: PathBuf,
+    ignores_unreadable: bool,
 }
 
 /// A valid configuration.
@@ -74,7 +75,14 @@ impl Document {
     ) -> Result<Self, InvalidConfig> {
         let (mut sources, mut problems) = (Sources::default(), Vec::new());
         match read(&mut Reader::new(&mut sources, &mut budget, &mut problems)) {
-            Some(tree) => Ok(Self { tree, sources, budget, problems, base: PathBuf::new() }),
+            Some(tree) => Ok(Self {
+                tree,
+                sources,
+                budget,
+                problems,
+                base: PathBuf::new(),
+                ignores_unreadable: false,
+            }),
             None => Err(InvalidConfig::new(problems)),
         }
     }
@@ -119,6 +127,12 @@ impl Document {
         InvalidConfig::new(self.problems)
     }
 
+    /// Accepts references to keys and certificates that this machine cannot read. Their settings may be absent from the
+    /// decoded value, but the document is complete.
+    pub fn ignore_unreadable(&mut self) {
+        self.ignores_unreadable = true;
+    }
+
     /// Expands templates and passes the top-level keys to `decode`. Keys that it does not read are errors.
     ///
     /// # Errors
@@ -149,7 +163,11 @@ impl Document {
         let locate = |found| templates::locate(&self.sources, &self.tree, found);
         let warnings = locate(errors.take_warnings());
         self.problems.extend(locate(unexpanded));
-        self.problems.extend(locate(errors.into_vec()));
+        let mut errors = errors.into_vec();
+        if self.ignores_unreadable {
+            errors.retain(|error| !error.detail.starts_with(crate::secrets::UNREADABLE));
+        }
+        self.problems.extend(locate(errors));
         if !self.problems.is_empty() {
             return Err(InvalidConfig::new(self.problems));
         }

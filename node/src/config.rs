@@ -147,6 +147,8 @@ pub(crate) struct ConfigInputs {
     pub(crate) data_dir: Option<String>,
     /// The secrets and receivers of the cluster that the files may refer to.
     pub(crate) stored: Stored,
+    /// True if only the document is needed, so that keys and certificates may be missing, as in a pipeline.
+    pub(crate) ignores_unreadable: bool,
 }
 
 impl Config {
@@ -275,6 +277,9 @@ fn read(config_inputs: &ConfigInputs) -> Result<Document, InvalidConfig> {
         && let Err(detail) = quickstart::substitute(document.value_mut())
     {
         return Err(document.reject("/listen/http", detail));
+    }
+    if config_inputs.ignores_unreadable {
+        document.ignore_unreadable();
     }
     document.add_default_sink();
     Ok(document)

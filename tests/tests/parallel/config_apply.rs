@@ -187,6 +187,15 @@ async fn diff_covers_hidden_changes_and_ignores_the_layout() -> Result<()> {
         diff(&[], 0)?;
     }
 
+    // A pipeline has the file, but not the keys that it names.
+    let key = write("shop.token", "key")?;
+    let secrets = "secrets: { shop: { file: shop.token } }";
+    std::fs::write(node.config_file(), format!("{own}\n{alerts}\n{secrets}"))?;
+    node.cli_via_socket(&["reload"])?;
+    std::fs::remove_file(key)?;
+    diff(&[], 0)?;
+    write("shop.token", "key")?;
+
     let endpoint = |name: &str, token: &str, more: &str| {
         let keys = format!("name: {name}, url: 'http://127.0.0.1:1/?token={token}', {more}");
         write(&format!("{name}.yaml"), &format!("resources: [{{ {keys} type: ENDPOINT }}]"))

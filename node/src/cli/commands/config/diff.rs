@@ -130,7 +130,12 @@ fn node_files(file: PathBuf, active: &ConfigView) -> Result<[Side; 2], InvalidCo
         .unwrap_or(&active.document)
         .clone();
     let environment = as_environment(&active.overridden, &document);
-    let inputs = ConfigInputs { file: Some(file), environment, ..ConfigInputs::default() };
+    let inputs = ConfigInputs {
+        file: Some(file),
+        environment,
+        ignores_unreadable: true,
+        ..ConfigInputs::default()
+    };
     let files = Config::load_offline(&inputs)?.0.take_files();
     let digests =
         layers.map(|layers| vec![layers.files_digest.clone(), layers.local_digest.clone()]);
