@@ -1,8 +1,11 @@
 //! The limits that keep one team from exhausting the cluster.
 
-use model::kind::{Key, Table, ValueType};
+use model::{
+    kind::{Key, Table, ValueType},
+    resource,
+};
 
-use crate::Scope;
+use crate::{Labels, Scope, label_name};
 
 const DEFAULT_SERIES: usize = 100_000;
 
@@ -56,6 +59,25 @@ impl Quotas {
         Self(root.each(Self::KEY.name, quota))
     }
 
+    /// Adds to the target of a check those labels of its resource by which a listed team selects it. Other labels are
+    /// left out, because each change of them would start new series.
+    #[must_use]
+    pub fn label_target(&self, target: &Labels, resource: &resource::Labels) -> Labels {
+        let selectors = self.0.iter().map(|quota| quota.scope.selector());
+        let mut labels = target.clone();
+        for selector in selectors.filter(|selector| selector.matches(resource)) {
+            for key in selector.keys() {
+                let name = label_name(key);
+                if let Some(value) = resource.get(key)
+                    && target.get(&name).is_empty()
+                {
+                    labels = labels.with(&name, value);
+                }
+            }
+        }
+        labels
+    }
+
     /// Returns the limits for a writer with this scope: the resources to count, and their maximum number.
     #[must_use]
     pub fn resources(&self, writer: &Scope) -> Vec<(Scope, usize)> {
@@ -91,6 +113,19 @@ impl Quotas {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_target_gets_only_the_labels_by_which_a_listed_team_selects_its_resource() {
+        let scope = "team=data,job".parse().unwrap();
+        let quotas = Quotas(vec![Quota { scope, resources: None, series: None }]);
+        let target = Labels::of([("job", "postgres")]);
+        let labelled = |team: &str| {
+            let labels = serde_json::json!({"team": team, "job": "other", "rack": "a"});
+            quotas.label_target(&target, &serde_json::from_value(labels).unwrap())
+        };
+        assert_eq!(labelled("data"), target.with("team", "data"));
+        assert_eq!(labelled("shop"), target);
+    }
 
     #[test]
     fn a_narrower_token_counts_against_its_team() {

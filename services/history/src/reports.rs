@@ -10,7 +10,7 @@ use std::{sync::Arc, time::Duration};
 
 use futures_util::future::BoxFuture;
 use kit::series::{Report, SeriesStore, SeriesWriter};
-use model::WallTime;
+use model::{ResourceId, WallTime};
 use series::{Labels, Matcher, NAME, SelectionTooLarge, Store, is_stale};
 use tokio::{task::spawn_blocking, time::sleep};
 
@@ -56,7 +56,7 @@ impl SeriesWriter for Writer {
                 Some(previous) => Arc::clone(previous),
                 None => Arc::new(inherit(&self.history, self.target.clone(), time.0).await),
             };
-            let target = self.target.clone();
+            let target = with_team_labels(&self.history, &self.target);
             let encoded =
                 spawn_blocking(move || encode(&target, time.0, &report, &previous, MAX_SAMPLES));
             let Encoded { current, markers, error } =
@@ -80,6 +80,18 @@ impl Writer {
         }
         Ok(rejected)
     }
+}
+
+/// Adds the labels that show a target's series to the team of its resource or source.
+fn with_team_labels(history: &History, target: &Labels) -> Labels {
+    let id: Option<ResourceId> = match target.get("source") {
+        "" => target.get("resource_id").parse().ok(),
+        name => Some(ResourceId::of_source(name)),
+    };
+    let Some(resource) = id.and_then(|id| history.0.shards.local_resource(&id)) else {
+        return target.clone();
+    };
+    history.0.current_settings().quotas.label_target(target, &resource.spec.labels)
 }
 
 /// Returns the series that a target's previous writer left. If they cannot be read, they end after the lookback.

@@ -10,7 +10,7 @@ use series::{Datum, Labels};
 
 use super::{
     encode::{Encoded, Packed, encode},
-    inherit,
+    inherit, with_team_labels,
 };
 use crate::{History, WriteError, write::Delivery};
 
@@ -64,7 +64,10 @@ impl AgentWriter {
         }
         let targets = self.with_inherited(&reports).await;
         let shared = &self.history.0;
-        let encoded = shared.blocking(move |_| encode_all(&reports, targets));
+        let history = self.history.clone();
+        let encoded = shared.blocking(move |_| {
+            encode_all(&reports, targets, |target| with_team_labels(&history, target))
+        });
         let (packed, targets, mut problems) = encoded.await?;
         for batch in packed.batches() {
             let written = shared.write_through(
@@ -98,7 +101,11 @@ impl AgentWriter {
     }
 }
 
-fn encode_all(reports: &[AgentReport], mut targets: Targets) -> (Packed, Targets, Vec<String>) {
+fn encode_all(
+    reports: &[AgentReport],
+    mut targets: Targets,
+    labels_of: impl Fn(&Labels) -> Labels,
+) -> (Packed, Targets, Vec<String>) {
     let (mut all, mut problems) = (Packed::default(), Vec::new());
     let mut series: usize = targets.values().map(|(_, last)| last.samples).sum();
     for AgentReport { target, time, report } in reports {
@@ -108,7 +115,7 @@ fn encode_all(reports: &[AgentReport], mut targets: Targets) -> (Packed, Targets
         };
         series -= last.1.samples;
         let Encoded { current, markers, error } =
-            encode(target, *time, report, &last.1, MAX_SERIES.saturating_sub(series));
+            encode(&labels_of(target), *time, report, &last.1, MAX_SERIES.saturating_sub(series));
         for batch in current.batches().chain(markers.batches()) {
             for entry in batch.entries() {
                 if let Datum::Float(value) = entry.datum {
@@ -145,7 +152,7 @@ mod tests {
     fn each_report_ends_the_series_of_the_previous_one_and_names_the_agent() {
         let reports =
             [report("a", 1, "x{agent=\"other\"} 5\n".into()), report("a", 2, String::new())];
-        let (packed, ..) = encode_all(&reports, known(&reports));
+        let (packed, ..) = encode_all(&reports, known(&reports), Labels::clone);
         let batch = packed.batches().next().unwrap();
         assert!(batch.entries().all(|entry| entry.labels.get(AGENT_LABEL) == "edge"));
         let x = batch.entries().filter(|entry| entry.labels.get(series::NAME) == "x");
@@ -160,7 +167,7 @@ mod tests {
         };
         let reports =
             [report("a", 1, half()), report("b", 1, half()), report("c", 1, String::new())];
-        let (packed, targets, problems) = encode_all(&reports, known(&reports[..2]));
+        let (packed, targets, problems) = encode_all(&reports, known(&reports[..2]), Labels::clone);
         assert_eq!((packed.samples, targets.len()), (MAX_SERIES / 2 + 2, 2));
         assert!(problems[0].contains("more than 49999 samples"), "{problems:?}");
         assert!(problems[1].contains("at most 256 targets"), "{problems:?}");
