@@ -85,6 +85,14 @@ pub async fn run(client: &Client, output: &Output) -> Result<Verdict, CliError> 
     Ok(if is_good { Verdict::Good } else { Verdict::Bad })
 }
 
+fn reachability(nodes: &[Node]) -> String {
+    if nodes.iter().any(|node| node.answers.is_none()) {
+        return format!("{}, but not all have responded yet", nodes.len());
+    }
+    let up = nodes.iter().filter(|node| node.answers == Some(true)).count();
+    format!("{up} of {} reachable", nodes.len())
+}
+
 impl Situation {
     /// Returns the problems of the monitor itself.
     fn warnings(&self) -> Vec<String> {
@@ -115,8 +123,7 @@ impl Situation {
         };
         let mut lines = vec![("Cluster", dash(&self.cluster))];
         if self.nodes.len() > 1 {
-            let up = self.nodes.iter().filter(|node| node.answers == Some(true)).count();
-            lines.push(("Nodes", format!("{up} of {} reachable", self.nodes.len())));
+            lines.push(("Nodes", reachability(&self.nodes)));
         }
         lines.push(("Resources", self.resource_counts(output)));
         if let Some(coverage) = self.coverage {
@@ -191,5 +198,17 @@ impl Cause {
             None if self.incidents.is_empty() => "-".to_owned(),
             None => "not notified".to_owned(),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn nodes_are_neither_up_nor_down_until_the_survey_ends() {
+        let node = |answers| Node { name: String::new(), answers };
+        assert_eq!(reachability(&[None, None].map(node)), "2, but not all have responded yet");
+        assert_eq!(reachability(&[Some(true), Some(false)].map(node)), "1 of 2 reachable");
     }
 }

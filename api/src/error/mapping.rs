@@ -7,6 +7,9 @@ use raft::{ProposeError, ReadError, Rejection};
 
 use super::{ApiError, Kind};
 
+/// An election ends within seconds, but a user in a region that is cut off would retry in vain.
+const NO_QUORUM: &str = "If this persists, this node cannot reach a quorum: use another node";
+
 impl From<ProposeError> for ApiError {
     fn from(error: ProposeError) -> Self {
         let kind = match error {
@@ -23,6 +26,9 @@ impl From<ProposeError> for ApiError {
                  this response"
             ),
             ProposeError::DiskFull { .. } => format!("{error}; nothing was changed"),
+            ProposeError::NotLeader { leader: None, .. } => {
+                format!("{error}; nothing was changed, so it is safe to retry. {NO_QUORUM}")
+            }
             other => format!("{other}; nothing was changed, so it is safe to retry"),
         };
         Self::new(kind, detail)
@@ -85,7 +91,7 @@ pub(crate) fn rejection_error(rejection: &Rejection, name: &dyn Display) -> ApiE
 fn unavailable_message(shards: &[ShardId]) -> String {
     let named: Vec<String> = shards.iter().map(ToString::to_string).collect();
     let (noun, verb) = if shards.len() == 1 { ("shard", "does") } else { ("shards", "do") };
-    format!("{noun} {} {verb} not respond; retry the request", named.join(", "))
+    format!("{noun} {} {verb} not respond; retry the request. {NO_QUORUM}", named.join(", "))
 }
 
 impl From<store::AuditError> for ApiError {
@@ -162,7 +168,10 @@ mod tests {
     fn unavailable_shards_are_named_and_expired_cursor_is_410() {
         let error = ApiError::from(ReadError::Unavailable(vec![ShardId(3), ShardId(7)]));
         assert_eq!(error.status(), StatusCode::SERVICE_UNAVAILABLE);
-        assert_eq!(error.0.detail, "shards 3, 7 do not respond; retry the request");
+        assert_eq!(
+            error.0.detail,
+            format!("shards 3, 7 do not respond; retry the request. {NO_QUORUM}")
+        );
         for error in [ReadError::Gone, ReadError::ForeignCursor] {
             assert_eq!(ApiError::from(error).status(), StatusCode::GONE);
         }

@@ -7,6 +7,7 @@ use model::{
     decode::{Problem, Problems, child},
     spec::Defaults,
 };
+use raft::NodeStanding;
 use serde_json::Value;
 
 use super::round_trip::{self, NormalizedBody};
@@ -23,7 +24,16 @@ pub(super) fn context(api: &ApiState) -> Arc<DeclarationContext> {
         let active = configuration.latest();
         Arc::make_mut(&mut context).secrets.retain(|name| active.offers_secret(&scope, name));
     }
+    // Behind a load balancer, a resource's region would change with the node that gets the request.
+    if context.region.as_deref().is_some_and(|own| has_other_region(api, own)) {
+        Arc::make_mut(&mut context).region = None;
+    }
     context
+}
+
+fn has_other_region(api: &ApiState, own: &str) -> bool {
+    let mut nodes = api.shards().nodes().into_iter();
+    nodes.any(|(_, node)| node.standing != NodeStanding::Removed && node.facts.region != own)
 }
 
 /// Decodes the declaration of `id`.

@@ -35,7 +35,8 @@ const fn refresh_policy(every: u64, grace: u64, first: u64) -> RefreshPolicy {
 
 /// Alerts get the longest wait, because problems would be missing without them.
 const ALERTS_REFRESH: RefreshPolicy = refresh_policy(500, 5_000, 1_500);
-const NODES_REFRESH: RefreshPolicy = refresh_policy(3_000, 30_000, 200);
+/// The same holds for a node that is down, which a survey gives a second to respond.
+const NODES_REFRESH: RefreshPolicy = refresh_policy(3_000, 30_000, 1_500);
 const COVERAGE_REFRESH: RefreshPolicy = refresh_policy(20_000, 60_000, 200);
 const CHANGES_REFRESH: RefreshPolicy = refresh_policy(500, 30_000, 200);
 

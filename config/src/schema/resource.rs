@@ -50,7 +50,7 @@ pub fn resource(kinds: Kinds) -> Value {
             "type": ["string", "null"], "maxLength": 2000},
         "namespace": text("A Kubernetes namespace, or any other grouping.", 100),
         "cluster_id": text("Cluster that the resource belongs to.", 100),
-        "region": text("Region of the resource. Defaults to the node's region.", 100),
+        "region": text("Region of the resource. Defaults to the node's region, unless the cluster has several.", 100),
         "probe_region": text("Region whose nodes run the check, with the restrictions of checks declared over the API. \
             Defaults to any node.", 100),
         "probe_agent": text("Agent that runs the check. Files, commands and secrets are then those of the agent. Implies a \

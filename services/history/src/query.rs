@@ -16,8 +16,9 @@ use crate::{History, Shared, Unavailable, read::Remote};
 
 /// Maximum duration of a query, including time in the queue.
 pub const QUERY_TIMEOUT: Duration = Duration::from_secs(120);
-/// Timeout of the read barrier. Dashboards must keep working when there is no leader.
-const BARRIER_TIMEOUT: Duration = Duration::from_millis(500);
+/// Timeout of the read barrier. Dashboards must keep working when there is no leader. Over a relayed link, the
+/// barrier takes three round trips of up to 240 ms.
+const BARRIER_TIMEOUT: Duration = Duration::from_secs(1);
 /// Time to wait for the store to ingest the committed samples.
 const INGEST_TIMEOUT: Duration = Duration::from_secs(3);
 pub(crate) const LOOKBACK: i64 = 300_000;

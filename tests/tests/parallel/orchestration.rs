@@ -139,6 +139,8 @@ async fn semantics_21_a_resource_is_checked_from_the_region_that_it_names() -> R
     for id in &ids {
         client.put_until_acknowledged(id, &from("us-1"), id, WAIT_TIMEOUT).await?;
     }
+    let declared = client.resource(&ids[0]).await?;
+    ensure!(declared["region"].is_null(), "it has the region of the receiving node: {declared}");
     let all_are = async |status: &str, reason: &str| {
         eventually(
             "all resources have the health observed from their region",

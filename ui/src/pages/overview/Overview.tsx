@@ -66,7 +66,7 @@ function MonitorStatus({ situation: { coverage, nodes, cluster } }: { situation:
           ? "Check coverage is not available yet"
           : `${percent(coverage * 100)} of scheduled checks ran in the last 5 min`}
       </span>
-      {nodes.length > 0 && (
+      {nodes.some((node) => node.answers !== null) && (
         <Link href="/cluster" className="with-icon">
           {reachable < nodes.length && <HealthIcon health="WARNING" />}
           {reachable} of {count(nodes.length, "node")} up in cluster {cluster}
