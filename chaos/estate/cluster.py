@@ -97,10 +97,12 @@ class Cluster:
         self.nodes[name] = Process(name, *self.command(name), "run", "--config", f"{name}/bellwether.yaml")
 
     def bootstrap(self) -> None:
-        local = [self.binary, "--server", "unix:n1/data"]
-        wait_until("the cluster to bootstrap", lambda: run(*local, "cluster", "init") is not None, 60)
-        wait_until("n1 to serve requests", lambda: run(*local, "token", "list") is not None, 60)
-        self.token = run(*local, "token", "create", "--role=admin", "estate").strip()
+        def init() -> str:
+            output = run(self.binary, "--server", "unix:n1/data", "cluster", "init", "--admin=estate", "-o", "json")
+            self.token = json.loads(output)["token"]
+            return self.token
+
+        wait_until("the cluster to bootstrap", init, 60)
         self.wait_until_redundant()
 
     def wait_until_redundant(self) -> None:

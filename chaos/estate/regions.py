@@ -22,6 +22,8 @@ API_RESPONSES, CUTS, LOCAL, DELAYS = range(1, 5)
 # With early demultiplexing, the packets of established connections would bypass the rules.
 ROUTING = """cd /proc/sys/net/ipv4; echo 1 >ip_forward; echo 0 >ip_early_demux; echo 1 >conf/all/route_localnet
 echo 0 | tee conf/*/rp_filter"""
+# A cut would also drop ARP requests. Without ARP, both ends of a cable need the same address.
+NO_ARP = "address 02:00:00:00:00:01 arp off"
 # The forwarder reads its settings from standard input, and exits when that ends.
 FORWARDER = '{ echo "$0"; sleep infinity; } | "$@"'
 
@@ -53,13 +55,13 @@ def build(binaries: Path) -> None:
 def add_region(node: str) -> None:
     run("ip", "netns", "add", node)
     run(*on(node), "sh", "-ec", ROUTING)
-    ip("monitor", f"link add {node} up type veth peer name eth0 netns {node}")
+    ip("monitor", f"link add {node} {NO_ARP} up type veth peer name eth0 netns {node}")
     ip("monitor", f"address add {HOST} peer {ADDRESS[node]} dev {node}")
     # A user in a region that is cut off can still query its node.
     ip("monitor", f"rule add priority {API_RESPONSES} iif {node} ipproto tcp sport {PORTS[node]} lookup local")
     ip(node, "link set lo up")
     ip(node, "address flush dev lo")
-    ip(node, "link set eth0 up")
+    ip(node, f"link set eth0 {NO_ARP} up")
     ip(node, f"address add {ADDRESS[node]} peer {HOST} dev eth0")
     ip(node, f"route add default via {HOST}")
 

@@ -11,7 +11,8 @@ from .company import Company
 LIMITED = ["shop", "data"]
 
 
-def scope_receivers(company: Company) -> None:
+def configure(company: Company) -> None:
+    company.config["quotas"] = [{"scope": f"team={team}"} for team in LIMITED]
     for receiver in company.config["alerts"]["receivers"]:
         if receiver["name"] in LIMITED:
             receiver["scope"] = f"team={receiver['name']}"

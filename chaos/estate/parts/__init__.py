@@ -27,7 +27,7 @@ def start(company: Company, names: list[str]) -> None:
         except UnavailableError as reason:
             log(f"  left out: {reason}")
     log("Starting three Bellwether nodes")
-    teams.scope_receivers(company)
+    teams.configure(company)
     monitor.start(company)
     for step in company.after_start:
         step()

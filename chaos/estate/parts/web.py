@@ -62,7 +62,7 @@ def start_cdn(company: Company) -> None:
     """Adds a site that each region checks for itself, so that a region that is cut off shows as UNKNOWN."""
     server = Server(lambda _path, _body: (200, "ok"))
     for region in REGIONS.values():
-        company.resource("shop", "ENDPOINT", f"cdn-{region}", url=server.url, probe_region=region)
+        company.resource("shop", "ENDPOINT", f"cdn-{region}", url=server.url, region=region, probe_region=region)
 
 
 def start_tls(company: Company) -> None:
