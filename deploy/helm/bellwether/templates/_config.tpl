@@ -38,7 +38,7 @@
 {{/* The part of a configuration that a reload cannot change. Unknown sections count too, to be safe. */}}
 {{- define "bellwether.needsRestart" -}}
 {{- $local := omit . "resources" "sources" "templates" "defaults" "alerts" "actions" "analysis" "links" "status_pages"
-  "dashboards" "profiles" "quotas" "findings" "history" "secrets" "encryption" "backup" "reload" }}
+  "dashboards" "profiles" "quotas" "findings" "history" "allow" "secrets" "encryption" "backup" "reload" }}
 {{- /* These keys only hold YAML anchors. */}}
 {{- range keys $local }}{{ if hasPrefix "x-" . }}{{ $local = omit $local . }}{{ end }}{{ end }}
 {{- with omit (.history | default dict) "scrape_configs" "remote_write" "external" "log_stores" "otlp" "prometheus_config_file" }}
