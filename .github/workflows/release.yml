@@ -1,4 +1,4 @@
-# Builds and publishes the release for a tag vX.Y.Z: binaries, Debian packages, the image and the Helm chart.
+# Builds and publishes the release for a tag vX.Y.Z: the files of `make dist` for each architecture.
 name: Release
 
 on:
@@ -25,16 +25,12 @@ jobs:
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
-      - name: Compare the tag with the versions of the workspace and the chart
+      - name: Compare the tag with the version of the workspace
         id: read
         run: |
           version=${GITHUB_REF_NAME#v}
-          require() {
-            grep -qxF "$2" "$1" || { echo "::error file=$1::The tag $GITHUB_REF_NAME needs the line '$2' in $1"; exit 1; }
-          }
-          require Cargo.toml "version = \"$version\""
-          require deploy/helm/bellwether/Chart.yaml "version: $version"
-          require deploy/helm/bellwether/Chart.yaml "appVersion: $version"
+          grep -qxF "version = \"$version\"" Cargo.toml ||
+            { echo "::error file=Cargo.toml::The tag $GITHUB_REF_NAME is not the workspace's version"; exit 1; }
           {
             echo "version=$version"
             sed -n 's/^rust-version = "\(.*\)"/rust=\1/p' Cargo.toml
@@ -54,13 +50,12 @@ jobs:
           - { arch: amd64, runner: ubuntu-24.04 }
           - { arch: arm64, runner: ubuntu-24.04-arm }
     runs-on: ${{ matrix.runner }}
-    # Debian 12 sets the oldest glibc that the binary runs on (2.36), and provides the libraries of the image.
+    # Debian 12 provides the libraries of the images.
     container: rust:${{ needs.version.outputs.rust }}-bookworm
     timeout-minutes: 180
     env:
       BELLWETHER_YES: "1"
-      CARGO_TARGET_DIR: /tmp/target
-      SUFFIX: ${{ needs.version.outputs.version }}-linux-${{ matrix.arch }}
+      IMAGE: ${{ needs.version.outputs.image }}
     steps:
       - uses: actions/checkout@v6
         with:
@@ -69,50 +64,27 @@ jobs:
         with:
           node-version: "22"
           package-manager-cache: false
-      - name: Build the package, the image and the archive
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.26"
+          cache: false
+      - uses: mamba-org/setup-micromamba@v3
+        with:
+          init-shell: none
+      - name: Prepare the system
         run: |
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
           apt-get update -q
-          mkdir dist
-          for bin in bellwether bellwether-agent; do
-            package=$(make -s package BIN="$bin" | tail -n 1)
-            image=$(make -s image BIN="$bin" | tail -n 1)
-            cp "$package" dist/
-            cp "$image" "dist/$bin-$SUFFIX.image.tar"
-            cp "${image%.tar}.cdx.json" "dist/$bin-$SUFFIX.cdx.json"
-            tar -czf "dist/$bin-$SUFFIX.tar.gz" LICENSE README.md -C "$CARGO_TARGET_DIR/release" "$bin"
-          done
+      - run: make dist
       - uses: actions/upload-artifact@v6
         with:
           name: release-${{ matrix.arch }}
-          path: dist/
-          if-no-files-found: error
-
-  chart:
-    needs: version
-    runs-on: ubuntu-24.04
-    timeout-minutes: 5
-    steps:
-      - uses: actions/checkout@v6
-        with:
-          persist-credentials: false
-      - name: Package the chart with the published image as its default
-        env:
-          IMAGE: ${{ needs.version.outputs.image }}
-        run: |
-          sed -i "s|^  repository: bellwether$|  repository: $IMAGE|" deploy/helm/bellwether/values.yaml
-          sed -i "s|repository: bellwether-agent,|repository: $IMAGE-agent,|" deploy/helm/bellwether/values.yaml
-          grep -qxF "  repository: $IMAGE" deploy/helm/bellwether/values.yaml
-          helm package deploy/helm/bellwether --destination dist
-      - uses: actions/upload-artifact@v6
-        with:
-          name: release-chart
-          path: dist/
+          path: target/dist/
           if-no-files-found: error
 
   # The only job with write access. It runs no code from the repository or its dependencies.
   publish:
-    needs: [version, ci, build, chart]
+    needs: [version, ci, build]
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     permissions:
@@ -125,7 +97,12 @@ jobs:
       - uses: actions/download-artifact@v7
         with:
           pattern: release-*
-          merge-multiple: true
+      # Each architecture has built the chart, and one copy remains.
+      - name: Verify and merge the architectures
+        run: |
+          for directory in release-*; do
+            (cd "$directory" && sha256sum --check SHA256SUMS && mv bellwether* ..)
+          done
       - name: Push the image and the chart
         env:
           TOKEN: ${{ github.token }}

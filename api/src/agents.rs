@@ -1,6 +1,7 @@
 //! `/api/v1/agents`: list and revoke agents.
 
 mod connect;
+mod install;
 mod tokens;
 
 use api_types::{
@@ -26,7 +27,10 @@ use crate::{
     headers::{Stamp, no_content},
     path::NamePath,
     query::NoQuery,
-    routes::{Class::Standard, Routes},
+    routes::{
+        Class::{Standard, Stream},
+        Routes,
+    },
     state::ApiState,
 };
 
@@ -38,6 +42,8 @@ const REVOKE_AGENT_TOKEN: Call = Call::unscoped("RevokeAgentToken", Manage);
 const REVOKE_AGENT: Call = Call::unscoped("RevokeAgent", Manage);
 // A WebSocket authenticates with its first message.
 const CONNECT_AGENT: Call = Call::public("ConnectAgent");
+// A host has no credentials for the API, and the files are those of the release.
+const DOWNLOAD_AGENT: Call = Call::public("DownloadAgent");
 
 pub(crate) fn routes(routes: &mut Routes) {
     routes.add(Standard, LIST_AGENTS, routes!(list_agents));
@@ -45,6 +51,7 @@ pub(crate) fn routes(routes: &mut Routes) {
     routes.add(Standard, CREATE_AGENT_TOKEN, routes!(tokens::create_token));
     routes.add(Standard, LIST_AGENT_TOKENS, routes!(tokens::list_tokens));
     routes.add(Standard, REVOKE_AGENT_TOKEN, routes!(tokens::revoke_token));
+    routes.add_without_openapi(Stream, DOWNLOAD_AGENT, install::ROUTE, install::files());
     routes.add_without_openapi(
         Standard,
         CONNECT_AGENT,

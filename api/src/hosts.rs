@@ -21,8 +21,8 @@ pub struct Hosts {
     names: Arc<[HostName]>,
     /// Shared by all clones, because a reload can change it.
     external: Arc<RwLock<Option<Arc<ExternalUrl>>>>,
-    /// True if the API listens on all addresses, so that the node cannot know which one a client reaches.
-    pub listens_everywhere: bool,
+    /// The API's URL if it listens on all addresses, so that the node cannot know which one a client reaches.
+    pub wildcard_url: Option<Arc<str>>,
 }
 
 /// The parts of `alerts.external_url` that requests are compared with.

@@ -140,6 +140,7 @@ mod tests {
             "GetPages",
             "OpenGraphql",
             "ConnectAgent",
+            "DownloadAgent",
             "Health",
         ];
         assert_eq!(public.map(Call::name).collect::<BTreeSet<_>>(), BTreeSet::from(expected));

@@ -17,7 +17,7 @@ use model::{
 };
 use serde_json::{Value, json};
 
-use super::hub;
+use super::{hub, install};
 use crate::{
     access::{Object, RequestContext},
     body::{JsonBody, decode_object},
@@ -45,6 +45,8 @@ fn agent_token_view(token: &EnrolmentToken) -> AgentTokenView {
         labels: token.labels.clone(),
         token: None,
         server: None,
+        listen_url: None,
+        installer: None,
     }
 }
 
@@ -91,12 +93,19 @@ pub(crate) async fn create_token(
 ) -> Result<Response, ApiError> {
     let AgentTokenRequest { uses, expires_in, labels } = read_request(&body)?;
     let (registry, lifetime) = (hub(&api)?.registry(), expires_in.unwrap_or(DEFAULT_LIFETIME));
+    let installer = install::command().await?;
     let (token, record) = registry.generate_token(uses.unwrap_or(1), lifetime, labels).await?;
     let view = agent_token_view(&record);
     api.write_audit_record(Object { name: &view.id, before: Value::Null, after: json!(view) })
         .await?;
     registry.add_token(record).await?;
-    let view = AgentTokenView { token: Some(token.to_string()), server: server_url(&api), ..view };
+    let view = AgentTokenView {
+        token: Some(token.to_string()),
+        server: server_url(&api),
+        listen_url: api.hooks().hosts.wildcard_url.as_deref().map(str::to_owned),
+        installer,
+        ..view
+    };
     Ok((StatusCode::CREATED, Stamp::local(api.local_revision()), Json(view)).into_response())
 }
 
@@ -104,7 +113,7 @@ fn server_url(api: &ApiState) -> Option<String> {
     if let Some(external) = api.hooks().hosts.external() {
         return Some(format!("{}{}", external.origin, external.prefix));
     }
-    if api.hooks().hosts.listens_everywhere {
+    if api.hooks().hosts.wildcard_url.is_some() {
         // The announced address may be internal to the cluster.
         return None;
     }

@@ -63,6 +63,15 @@ pub struct AgentTokenView {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub server: Option<String>,
+    /// The node's listen address if it is a wildcard, such as `https://0.0.0.0:7420`. Returned only with `token`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub listen_url: Option<String>,
+    /// A shell command that installs and enrols an agent if you append `--server URL --token TOKEN`. Returned only with
+    /// `token`, by a node that has the agent's binary.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub installer: Option<String>,
 }
 
 /// Request to create a token with which agents enrol.

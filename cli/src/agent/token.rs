@@ -24,7 +24,7 @@ const TOKENS: [&str; 3] = ["api", "v1", "agent-tokens"];
 /// `bellwether agent token`.
 #[derive(Debug, Subcommand)]
 pub enum AgentTokenCommand {
-    /// Create a token and print the command that enrols a host
+    /// Create a token and print the command that installs and enrols an agent
     #[command(
         after_help = "Examples:\n  bellwether agent token create\n  bellwether agent token create --uses 50 --expires-in 1d -l site=berlin"
     )]
@@ -80,15 +80,20 @@ pub(super) async fn run(
 }
 
 fn show_created(mut json: Value, client: &Client, output: &Output) -> Result<(), CliError> {
-    let AgentTokenView { token, server, uses, expires_at, .. } = decode(&json)?;
+    let AgentTokenView { token, server, listen_url, installer, uses, expires_at, .. } =
+        decode(&json)?;
     let reported = server.and_then(|server| server.parse().ok());
-    let server = server_for_agents(client.display_url(), reported, &host_name());
+    let listening = listen_url.and_then(|url| url.parse().ok());
+    let server = server_for_agents(client.display_url(), reported, listening, &host_name());
     let token = printable(&token.unwrap_or_default());
     let address = server.as_str().trim_end_matches('/');
-    // A shell would expand the brackets of an IPv6 address.
-    let quote = if address.contains('[') { "'" } else { "" };
-    let command = format!("bellwether-agent --server {quote}{address}{quote} --token {token}");
+    let flags = format!("--server {} --token {token}", shell_word(address));
+    let mut command = format!("bellwether-agent {flags}");
     json["command"] = json!(command);
+    if let Some(installer) = &installer {
+        command = format!("{} {flags}", printable(installer));
+        json["install_command"] = json!(command);
+    }
     output.show(&json, |_| vec![token.clone()], |_| format!("{command}\n"))?;
     if output.format == Format::Table {
         let hosts = if uses == 1 { "one host".to_owned() } else { format!("up to {uses} hosts") };
@@ -96,6 +101,12 @@ fn show_created(mut json: Value, client: &Client, output: &Output) -> Result<(),
             "Run this on {hosts} before {}. It cannot be displayed again.",
             local(expires_at)
         ));
+        note(if installer.is_some() {
+            "It installs the agent as a service. To run one in the foreground instead, give `bellwether-agent` the same \
+             --server and --token."
+        } else {
+            "Install bellwether-agent there first: this node has no copy to offer."
+        });
     }
     if is_local(&server) {
         note(&format!(
@@ -106,15 +117,29 @@ fn show_created(mut json: Value, client: &Client, output: &Output) -> Result<(),
     Ok(())
 }
 
+/// Quotes a text unless a shell would leave it as it is.
+fn shell_word(text: &str) -> String {
+    if text.chars().all(|found| found.is_ascii_alphanumeric() || ":/._-".contains(found)) {
+        return text.to_owned();
+    }
+    format!("'{}'", text.replace('\'', r"'\''"))
+}
+
 /// Chooses the URL that other machines are most likely to reach: the one that this command used, the one that the node
 /// has reported, or, for a node that listens on all addresses of this machine, the machine's name.
-fn server_for_agents(used: Url, reported: Option<Url>, host_name: &str) -> Url {
+fn server_for_agents(
+    used: Url,
+    reported: Option<Url>,
+    listening: Option<Url>,
+    host_name: &str,
+) -> Url {
     if !is_local(&used) {
         return used;
     }
     reported.unwrap_or_else(|| {
         let default = Url::parse("http://localhost:7420").expect("this is a URL");
-        let mut url = if used.scheme() == SOCKET { default } else { used };
+        // The socket reveals neither the API's port nor whether it uses TLS.
+        let mut url = if used.scheme() == SOCKET { listening.unwrap_or(default) } else { used };
         // With an invalid name the URL stays local, which causes a warning.
         let _ = url.set_host(Some(host_name));
         url
@@ -157,7 +182,22 @@ mod tests {
             ("unix:/data", Some("http://127.0.0.1:1"), "http://127.0.0.1:1/"),
         ] {
             let reported = reported.map(|url| url.parse().unwrap());
-            assert_eq!(server_for_agents(used.parse().unwrap(), reported, "n1").as_str(), expected);
+            let server = server_for_agents(used.parse().unwrap(), reported, None, "n1");
+            assert_eq!(server.as_str(), expected);
         }
+    }
+
+    #[test]
+    fn command_from_the_socket_has_the_scheme_and_port_of_the_api() {
+        let listening = "https://0.0.0.0:8443".parse().ok();
+        let server = server_for_agents("unix:/data".parse().unwrap(), None, listening, "n1");
+        assert_eq!(server.as_str(), "https://n1:8443/");
+    }
+
+    #[test]
+    fn shell_does_not_interpret_the_address() {
+        assert_eq!(shell_word("https://n1:1/bw"), "https://n1:1/bw");
+        assert_eq!(shell_word("http://[::1]:1"), "'http://[::1]:1'");
+        assert_eq!(shell_word("http://n1/$a;b'c"), r"'http://n1/$a;b'\''c'");
     }
 }

@@ -18,7 +18,10 @@ pub(super) fn hosts(config: &Config) -> Hosts {
     let known = configured.chain([config.node.name.clone()]).chain(own);
     let known = known.filter_map(|name| name.parse::<HostName>().ok());
     let mut hosts = Hosts::new(known.chain(config.listen.hosts.iter().cloned()));
-    hosts.listens_everywhere = config.listen.http.ip().is_unspecified();
+    if config.listen.http.ip().is_unspecified() {
+        let url = format!("{}://{}", config.listen.scheme(), config.listen.http);
+        hosts.wildcard_url = Some(url.into());
+    }
     hosts.set_external_url(config.shared.settings.alerts.explicit_external_url.as_ref());
     hosts
 }

@@ -7,6 +7,7 @@ mod checks;
 mod dependencies;
 mod enrolment;
 mod hosts;
+mod installer;
 mod logs;
 mod scrapes;
 mod silence;

@@ -47,7 +47,10 @@ test("enrol an agent", async ({ cluster, admin, page }) => {
   await admin.click("Enrol agent");
   await admin.fill("Labels", "site=depot");
   await admin.click("Create command");
-  const [, ...flags] = (await page.getByRole("dialog").locator("pre").innerText()).split(" ");
+  const command = await page.getByRole("dialog").locator("pre").innerText();
+  expect(command).toContain("/api/v1/agent-files/install.sh");
+  // The installer would change this machine, so the agent gets its flags directly.
+  const flags = command.slice(command.indexOf("--server")).split(" ");
   expect(await pageProblems(page)).toEqual([]);
 
   const ownFlags = ["--name", "depot1", "--data-dir", join(cluster.node.directory, "agent")];

@@ -93,6 +93,7 @@ impl Team {
             "actions" | "action" => vec!["restart".to_owned()],
             "job" => vec!["shared".to_owned()],
             "job@base64" => vec!["c2hhcmVk".to_owned()],
+            "agent-files" => vec!["install.sh".to_owned()],
             "ui" => vec!["alerts".to_owned()],
             _ if key == "maintenance" || COLLECTIONS.contains(&key) => vec![self.object(key)],
             _ => return None,

@@ -43,15 +43,24 @@ function Command({ token, agents }: { token: AgentToken; agents: Agent[] }) {
   const enrolled = agents.filter(({ token_id }) => token_id === token.id).map(({ name }) => name);
   return (
     <div className="form">
-      <p>Install the package bellwether-agent on the machine, and run this there:</p>
+      <p>
+        {token.installer
+          ? "Run this on the Linux machine. It downloads the agent from this node, verifies it, and starts it as a service."
+          : "This node has no copy of the agent to offer. Install bellwether-agent on the machine, and run this there:"}
+      </p>
       <Snippet
         name="Command"
-        text={`bellwether-agent --server ${shellWord(server)} --token ${token.token}`}
+        text={`${token.installer ?? "bellwether-agent"} --server ${shellWord(server)} --token ${token.token}`}
         hidesName
       />
       <Hint>
         It admits {count(token.uses, "machine")} until {formatTimestamp(token.expires_at)}, and is not shown again.
       </Hint>
+      {token.installer && (
+        <Hint>
+          It needs curl, and root or sudo. Append <code>--name NAME</code> to use another name than the host name.
+        </Hint>
+      )}
       {isLoopback(server) && (
         <Warning>
           Other machines cannot reach {server}. Replace it with an address that they can; see <code>listen.http</code>.
