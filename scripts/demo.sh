@@ -35,13 +35,3 @@ wait_until() {
         sleep 0.5
     done
 }
-
-# Exits with an error if one of the loopback ports is in use. Arguments: the remedy to suggest, the ports.
-require_free_ports() {
-    local remedy=$1 port
-    shift
-    for port in "$@"; do
-        ! (exec 3<>"/dev/tcp/127.0.0.1/$port") 2>/dev/null ||
-            die "$demo: port $port is in use; $remedy first"
-    done
-}
