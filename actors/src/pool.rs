@@ -48,6 +48,18 @@ impl Pool {
         timeout: Duration,
         slot_ends: Instant,
     ) -> ProbeResult {
+        self.run_extended(probe, timeout, Duration::ZERO, slot_ends).await
+    }
+
+    /// Like [`Self::run`], with up to `extension` more of the slot to make up for stalls. Without that, a node that is
+    /// always short of CPU would discount every timeout, and never detect a target that hangs.
+    pub(crate) async fn run_extended(
+        &self,
+        probe: Arc<dyn Probe>,
+        timeout: Duration,
+        extension: Duration,
+        slot_ends: Instant,
+    ) -> ProbeResult {
         let permit = timeout_at(slot_ends, self.permits.acquire()).await;
         let (Ok(Ok(_permit)), true) = (permit, Instant::now() < slot_ends) else {
             let detail = "no probe could start before the next slot was due".to_owned();
@@ -55,9 +67,12 @@ impl Pool {
         };
         failpoint!("probe-panics");
         let (began, stalled) = (Instant::now(), self.stalls.start_timer());
-        let deadline = began + timeout;
+        let extension = extension.min(slot_ends.saturating_duration_since(began + timeout));
+        let deadline = began + timeout + extension;
         match timeout_at(deadline + DEADLINE_GRACE, attempt(probe, deadline)).await {
-            Ok(result) => discount_stall(result, timeout, began.elapsed(), stalled.elapsed()),
+            Ok(result) => {
+                discount_stall(result, timeout, extension, began.elapsed(), stalled.elapsed())
+            }
             Err(_) => {
                 let detail = "the probe did not finish by its deadline".to_owned();
                 ProbeResult::Missed { reason: Miss::Crashed, detail }
@@ -71,15 +86,21 @@ impl Pool {
 fn discount_stall(
     result: ProbeResult,
     timeout: Duration,
+    extension: Duration,
     took: Duration,
     stalled: Duration,
 ) -> ProbeResult {
     let failed = matches!(result, ProbeResult::Concluded { outcome: Outcome::Failed { .. }, .. });
     // A probe reserves at most a tenth of its time for reporting the error.
     let ran_out = took >= timeout - timeout / 10;
-    if failed && ran_out && stalled > timeout / 10 {
+    let made_up = took.saturating_sub(timeout).min(extension);
+    if failed && ran_out && stalled > timeout / 10 + made_up {
         let (stalled, took) = (stalled.as_millis(), took.as_millis());
         let detail = format!("{STALLED} for {stalled} of the probe's {took} ms");
+        return ProbeResult::Missed { reason: Miss::Overload, detail };
+    }
+    if !failed && made_up > stalled && !matches!(result, ProbeResult::Missed { .. }) {
+        let detail = "the target responded only within the time added for a stall".to_owned();
         return ProbeResult::Missed { reason: Miss::Overload, detail };
     }
     result
@@ -134,7 +155,7 @@ mod tests {
         let ms = Duration::from_millis;
         let judged = |outcome: Outcome, took, stalled| {
             let result = ProbeResult::Concluded { outcome, metrics: Metrics::default() };
-            discount_stall(result, ms(1_000), ms(took), ms(stalled))
+            discount_stall(result, ms(1_000), Duration::ZERO, ms(took), ms(stalled))
         };
         let late = || Outcome::critical("timed out");
         let missed = judged(late(), 980, 101);
@@ -146,6 +167,31 @@ mod tests {
             let retained = judged(outcome.clone(), took, stalled);
             assert!(matches!(retained, ProbeResult::Concluded { outcome: o, .. } if o == outcome));
         }
+    }
+
+    #[test]
+    fn semantics_4_an_extension_makes_up_for_stalls_but_not_for_a_slow_target() {
+        let ms = Duration::from_millis;
+        let counts = |outcome: Outcome, took, stalled| {
+            let result = ProbeResult::Concluded { outcome, metrics: Metrics::default() };
+            let judged = discount_stall(result, ms(1_000), ms(1_000), ms(took), ms(stalled));
+            matches!(judged, ProbeResult::Concluded { .. })
+        };
+        assert!(counts(Outcome::critical("timed out"), 1_980, 1_000));
+        assert!(!counts(Outcome::critical("timed out"), 1_980, 1_100));
+        assert!(!counts(Outcome::critical("timed out"), 9_000, 8_000));
+        assert!(counts(Outcome::passed(), 1_500, 600));
+        assert!(!counts(Outcome::passed(), 1_500, 400));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_extension_ends_with_the_slot() {
+        let ms = Duration::from_millis;
+        let pool = Pool::new(1, Stalls::watch());
+        let began = Instant::now();
+        let result = pool.run_extended(Arc::new(Slow), ms(200), ms(200), began + ms(300)).await;
+        assert!(matches!(result, ProbeResult::Concluded { .. }), "{result:?}");
+        assert!((ms(300)..ms(310)).contains(&began.elapsed()));
     }
 
     #[tokio::test(start_paused = true)]

@@ -55,7 +55,9 @@ pub(crate) type Probed = Result<Reported, String>;
 /// The kind of report that was made for a slot.
 pub(crate) enum Reported {
     /// A result for the target.
-    Result,
+    Result { has_failed: bool },
+    /// A timeout that does not count, because this node was stalled.
+    Stalled,
     /// The reason why the resource cannot be checked.
     Uncheckable(Reason),
     /// Nothing that affects the next slot.
@@ -93,6 +95,8 @@ pub(crate) struct ResourceState {
     uncheckable: UncheckableState,
     /// True if the latest slot was skipped for a pause.
     is_paused: bool,
+    /// True from a discounted timeout for as long as the check keeps failing; see [`Pool::run_extended`].
+    is_extended: bool,
 }
 
 impl Actor for ResourceActor {
@@ -122,6 +126,7 @@ impl Actor for ResourceActor {
             crashes,
             uncheckable,
             is_paused: false,
+            is_extended: false,
         })
     }
 
@@ -194,10 +199,15 @@ impl ResourceState {
             Err(error) => return self.crashes.record(Err(error)),
         };
         self.crashes.record(Ok(()));
+        self.is_extended = match reported {
+            Reported::Stalled => true,
+            Reported::Result { has_failed } => self.is_extended && has_failed,
+            Reported::Uncheckable(_) | Reported::Nothing => false,
+        };
         match reported {
-            Reported::Result => self.uncheckable.on_result(self.tools.now()),
+            Reported::Result { .. } => self.uncheckable.on_result(self.tools.now()),
             Reported::Uncheckable(reason) => self.uncheckable.on_reported(reason),
-            Reported::Nothing => {}
+            Reported::Stalled | Reported::Nothing => {}
         }
     }
 
@@ -252,8 +262,9 @@ impl ResourceState {
             return;
         }
         let (probe, uncheckable) = (Arc::clone(&self.probe), self.uncheckable.clone());
+        let is_extended = self.is_extended;
         self.in_flight = Some(InFlight::begin(cancel.clone(), async move {
-            let slot = Slot { resource, number: slot, due, until, cancel };
+            let slot = Slot { resource, number: slot, due, until, is_extended, cancel };
             let ended = slot.probe_and_report(&resource_context, probe, &uncheckable, permit).await;
             let _ = myself.cast(ResourceMessage::Ended { probed: Some(ended) });
         }));
@@ -266,6 +277,7 @@ struct Slot {
     number: u64,
     due: Instant,
     until: Instant,
+    is_extended: bool,
     cancel: CancellationToken,
 }
 
@@ -303,8 +315,13 @@ impl Slot {
                 )
             }
             None => {
+                let is_discounted = Pool::is_discounted_timeout(&result);
                 let body = body_of(&resource_context.reporter.shards, &self.resource, result);
-                let reported = body.outcome().map_or(Reported::Nothing, |_| Reported::Result);
+                let reported = match body.outcome() {
+                    Some(outcome) => Reported::Result { has_failed: !outcome.is_passed() },
+                    None if is_discounted => Reported::Stalled,
+                    None => Reported::Nothing,
+                };
                 (body, reported)
             }
         };
@@ -333,7 +350,9 @@ impl Slot {
         probe: Arc<dyn Probe>,
     ) -> (ProbeResult, Option<String>) {
         let timeout = self.resource.spec.timeout.as_duration();
-        let local = resource_context.pool.run(Arc::clone(&probe), timeout, self.until);
+        let extension = if self.is_extended { timeout } else { Duration::ZERO };
+        let local =
+            resource_context.pool.run_extended(Arc::clone(&probe), timeout, extension, self.until);
         let probing = AssertUnwindSafe(probe.with_peers(local.boxed()));
         match probing.catch_unwind().await {
             Ok(result) => (result, None),
