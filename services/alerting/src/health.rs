@@ -19,7 +19,7 @@ use std::{
 use alerts::{Alert, DesiredAlert, Dispatcher, Fingerprint, Level, Now, Outage, resource_subject};
 use causes::{CAUSED_BY, Causes, DependencyEffect};
 use model::{
-    HealthStatus, Millis, Owner, Resource, ResourceId, ResourceSpec, ResourceType, ShardId,
+    HealthStatus, Millis, Miss, Owner, Resource, ResourceId, ResourceSpec, ResourceType, ShardId,
     agent::{agent_id, host_id},
 };
 pub(crate) use redaction::prepare_for_receiver;
@@ -35,6 +35,9 @@ const POLL_MARGIN: Millis = Millis::from_secs(15);
 /// Minimum time for which an agent, or a resource behind one, is UNKNOWN before it alerts. After a fault of a node, a
 /// silent agent becomes CRITICAL only once its time to reconnect has passed.
 const AGENT_WAIT: Millis = Millis::from_secs(180);
+/// The same for a source that is starting. Its first listings take most of a minute if a cloud region is unreachable,
+/// and a rolling restart can start it once on each node.
+const SOURCE_START_WAIT: Millis = Millis::from_secs(180);
 /// A source that became unhealthy this long before its resource has alerted for another problem.
 const MAX_SOURCE_LEAD: Millis = Millis::from_secs(600);
 /// MAINTENANCE that a source reports, as for a stopped container, ends a pending outage after this time.
@@ -234,7 +237,14 @@ fn source_of(row: &Resource, resources: &ResourceView<'_>) -> Option<Arc<Resourc
 fn unchecked_wait(row: &Resource) -> Millis {
     let mut related = row.spec.parents().chain([row.id()]);
     let has_agent = related.any(|id| id.as_str().starts_with("agent:"));
-    duration_of_checks(row, 2).max(if has_agent { AGENT_WAIT } else { MINUTE })
+    let is_starting =
+        row.id().as_str().starts_with("source:") && row.state.missed == Some(Miss::Takeover);
+    let minimum = match (has_agent, is_starting) {
+        (true, _) => AGENT_WAIT,
+        (false, true) => SOURCE_START_WAIT,
+        (false, false) => MINUTE,
+    };
+    duration_of_checks(row, 2).max(minimum)
 }
 
 /// Returns the time that `count` checks take, or zero if the resource is not probed.

@@ -222,6 +222,17 @@ fn semantics_30_a_resource_behind_an_agent_alerts_as_unchecked_only_after_the_ag
     assert_eq!(sim.run(30)[0].alerts[0].1.label("team"), "monitoring");
 }
 
+#[test]
+fn a_source_that_is_starting_has_time_for_its_first_listings() {
+    let mut sim = one_chat();
+    let mut row = declared("aws", sim.now);
+    Arc::make_mut(&mut row.spec).id = ResourceId::of_source("aws");
+    row.state.missed = Some(model::Miss::Takeover);
+    sim.rows.insert(row.id().clone(), Arc::new(row));
+    assert_eq!(sim.lines(170), NONE);
+    assert_eq!(sim.lines(30), ["chat +source:aws:unknown"]);
+}
+
 /// Checks a parent with an interval of 10 s that is CRITICAL after three failures, so the full wait is 45 s.
 fn check_parent(sim: &mut Simulation, parent: &str, outcome: model::Outcome) {
     let (now, id) = (sim.now, ResourceId::from_natural(parent));
