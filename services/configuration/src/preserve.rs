@@ -1,15 +1,16 @@
-//! Preserves the credentials of a receiver that a client writes back with hidden values.
+//! Preserves the credentials that a client or a file writes back as hidden values.
 //!
 //! Invariant: an integration is restored as a whole, and only if it is unchanged. Its credentials therefore cannot be
 //! combined with another address, proxy, recipient or TLS setting.
 
 use model::{
-    decode::{Problem, child},
+    Kinds,
+    decode::{Fields, Problem, Problems, child},
     redact::REDACTED,
 };
-use serde_json::Value;
+use serde_json::{Value, json};
 
-use crate::{Error, Object};
+use crate::{Error, Object, hidden::hide};
 
 /// The end of the keys that list a receiver's integrations, such as `slack_configs`.
 const INTEGRATIONS_SUFFIX: &str = "_configs";
@@ -37,6 +38,30 @@ pub(crate) fn restore_integrations(body: &mut Value, saved: &Object) -> Result<(
         }
     }
     if problems.is_empty() { Ok(()) } else { Err(Error::Invalid(problems)) }
+}
+
+/// Rejects `***` in place of a credential in a node's files, as the `export` of an object prints it. Such a file would
+/// take over the object, and its credential would be lost.
+pub(crate) fn reject_hidden_credentials(root: &mut Fields<'_>, kinds: Kinds, problems: &Problems) {
+    for name in ["alerts", "history", "resources", "sources"] {
+        let section = root.raw(name).filter(|section| section.to_string().contains(REDACTED));
+        let Some(section) = section else { continue };
+        let mut candidates = Vec::new();
+        report_hidden(section, &child("", name), &mut candidates);
+        // Asterisks are ordinary text in a place where another value would not be hidden.
+        let mut filled = json!({name: section});
+        for candidate in &candidates {
+            if let Some(Value::String(text)) = filled.pointer_mut(&candidate.pointer) {
+                *text = text.replace(REDACTED, "value");
+            }
+        }
+        let hidden = hide(&filled, kinds);
+        for Problem { pointer, .. } in candidates {
+            if hidden.pointer(&pointer) != filled.pointer(&pointer) {
+                problems.report(pointer, "is a hidden value; give it again, or name a secret");
+            }
+        }
+    }
 }
 
 /// Finds an item of the list `written` in the list `shown`.

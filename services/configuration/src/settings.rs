@@ -138,6 +138,7 @@ pub fn read_settings(
     let document = Value::Object(sections);
     let mut places = places(&document, context);
     places.extend(resource_places(root, context));
+    crate::preserve::reject_hidden_credentials(root, build.kinds, context.problems);
     let settings = decoder.decode(document, context);
     let (included, warnings) = included.finish();
     FileSettings { settings, warnings, included, places }

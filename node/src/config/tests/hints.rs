@@ -103,3 +103,19 @@ fn host_threshold_on_a_ping_explains_the_alternatives() {
         assert!(config.ineffective[0].detail.contains(hint), "{:?}", config.ineffective);
     }
 }
+
+#[test]
+fn hidden_credential_of_an_export_is_rejected_but_other_asterisks_are_text() {
+    let resource = |keys: &str| {
+        let check = format!("{{http: {{url: 'http://a.example', {keys}}}}}");
+        format!("resources: [{{type: ENDPOINT, name: a, check: {check}}}]")
+    };
+    for text in [
+        "alerts: {receivers: [{name: a, pagerduty_configs: [{routing_key: '***'}]}]}",
+        "history: {scrape_configs: [{job_name: a, basic_auth: {username: a, password: '***'}}]}",
+        resource("headers: {X-Api-Key: '***'}").as_str(),
+    ] {
+        assert_hint(text, "is a hidden value");
+    }
+    Files::new(&[("b.yaml", resource("body_contains: '***'").as_str())]).load();
+}
