@@ -39,6 +39,8 @@ const MAX_BATCH_RULES: usize = 100;
 const EVALUATION_GAP: Millis = Millis::from_secs(240);
 /// No alert is resolved for this long after such a gap: two scrapes, plus one as a margin.
 const GAP_GRACE: Millis = Millis::from_secs(180);
+/// A gap up to this can be a normal failover, because the time of the last evaluation is stored only every 10 s.
+const MAX_FAILOVER_GAP: Millis = Millis::from_secs(15);
 
 /// Status of the latest rule evaluations.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -156,12 +158,10 @@ async fn schedule(
             .lock()
             .as_ref()
             .and_then(|all| all.groups.get(&number).copied());
-        if last
-            .is_some_and(|(last, _)| last.0.abs_diff(timestamp.0) > interval.0 + EVALUATION_GAP.0)
-        {
-            refilled = slot.time.plus(GAP_GRACE);
+        if let Some((last, _)) = last {
+            refilled = refilled.max(slot.time.plus(refill_time(last, timestamp, interval)));
         }
-        // A range such as `[1m]` is empty after a much shorter outage, which may skip no evaluation.
+        // An outage can empty a range such as `[1m]` without skipping an evaluation.
         if let Some(recovered) = leader.shared.shards.meta_recovered_at() {
             refilled = refilled.max(recovered.plus(GAP_GRACE));
         }
@@ -191,6 +191,13 @@ async fn schedule(
     }
 }
 
+/// Returns the time for which no alert resolves after skipped evaluations, because scrapes were skipped with them. A
+/// range that the gap has emptied is at most about as long as the gap.
+fn refill_time(last: WallTime, next: WallTime, interval: Millis) -> Millis {
+    let gap = Millis(last.0.abs_diff(next.0).saturating_sub(interval.0));
+    if gap > MAX_FAILOVER_GAP { gap.min(GAP_GRACE) } else { Millis(0) }
+}
+
 /// Routes written for Alertmanager rely on the external labels. Those that the scope tests could move the alert out of
 /// it, and are left out.
 pub(crate) fn add_external_labels(labels: &mut Labels, settings: &Settings, scope: &Scope) {
@@ -198,5 +205,18 @@ pub(crate) fn add_external_labels(labels: &mut Labels, settings: &Settings, scop
         if scope.matchers().iter().all(|matcher| matcher.name != *name) {
             labels.entry(name.clone()).or_insert_with(|| value.clone());
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn alerts_outlast_a_gap_in_the_evaluations_by_as_long_again() {
+        let after = |seconds: i64| {
+            refill_time(WallTime(0), WallTime(seconds * 1_000), Millis::from_secs(5)).0 / 1_000
+        };
+        assert_eq!([5, 20, 30, 3_600].map(after), [0, 0, 25, 180]);
     }
 }
