@@ -1,0 +1,126 @@
+"""The drill must fail when the monitor is wrong, and its rounds must be repeatable."""
+
+import itertools
+import math
+import unittest
+from argparse import ArgumentTypeError
+from collections import Counter
+from dataclasses import replace
+
+from ..chat import Message
+from ..company import Page
+from ..parts.monitor import FAULTS, Kind
+from . import rounds
+from .report import Report, Result
+from .verdict import Count, Disruption, Outage, Verdict
+
+DOWN = "shop is CRITICAL: returned 503"
+UNCONFIRMED = "[unconfirmed, seen by n2 without a quorum] "
+
+
+def firing(at: float, *alerts: str, channel: str = "shop") -> Message:
+    return Message(at, channel, "", "Firing:\n" + "".join(f"- {alert}\n" for alert in alerts))
+
+
+def resolved(at: float, alert: str, channel: str = "shop") -> Message:
+    return Message(at, channel, "", f"Resolved:\n- {alert}\n")
+
+
+def own(name: str, start: float = 70, channel: str = "monitoring") -> list[Message]:
+    alert = f"a problem\n  Labels: alertname=Bellwether{name}"
+    return [firing(start, alert, channel=channel), resolved(start + 50, alert, channel)]
+
+
+PAGE = firing(20, DOWN)
+RECOVERY = resolved(310, "shop is back up")
+
+
+def judge(*messages: Message, fault: str = "", seconds: float = 100, now: float = math.inf) -> dict[Count, int]:
+    outage = Outage("site", Page("shop", "shop is", "503"), start=5, repaired=300)
+    disruptions = [Disruption(FAULTS[fault], seconds >= rounds.LONG_SECONDS, 0, seconds)] if fault else []
+    verdict = Verdict(sorted(messages, key=lambda message: message.at), [outage], disruptions)
+    return Counter(finding.count for finding in verdict.findings(now))
+
+
+class Pages(unittest.TestCase):
+    def test_one_page_and_one_recovery_pass(self) -> None:
+        self.assertEqual(judge(PAGE, RECOVERY), {})
+
+    def test_each_deviation_is_counted(self) -> None:
+        for count, messages in [
+            (Count.MISSED, []),
+            (Count.MISSED, [firing(200, DOWN), RECOVERY]),
+            (Count.REPEATED, [PAGE, PAGE, RECOVERY]),
+            (Count.REPEATED, [PAGE, RECOVERY, RECOVERY]),
+            (Count.NOT_RESOLVED, [PAGE]),
+            (Count.MISROUTED, [replace(PAGE, channel="data"), RECOVERY]),
+            (Count.NO_CAUSE, [firing(20, "shop is UNKNOWN"), RECOVERY]),
+            (Count.FALSE, [PAGE, replace(RECOVERY, at=30)]),
+            (Count.FALSE, [firing(1, DOWN), replace(RECOVERY, at=2), PAGE, RECOVERY]),
+            (Count.FALSE, [firing(20, DOWN, "pay is CRITICAL: shop is down"), RECOVERY]),
+            (Count.FALSE, [PAGE, RECOVERY, firing(9000, DOWN)]),
+            (Count.FALSE, [PAGE, RECOVERY, Message(30, "shop", "another format")]),
+        ]:
+            self.assertEqual(judge(*messages), {count: 1}, messages)
+
+    def test_a_page_is_not_missed_before_its_deadline(self) -> None:
+        self.assertEqual(judge(now=100), {})
+
+    def test_only_a_fault_that_blocks_paging_extends_the_deadline(self) -> None:
+        self.assertEqual(judge(firing(200, DOWN), RECOVERY, fault="all-routes"), {})
+        self.assertEqual(judge(firing(200, DOWN), RECOVERY, fault="two-routes"), {Count.MISSED: 1})
+
+    def test_a_repeat_is_excused_only_if_it_is_marked_and_its_outcome_could_be_lost(self) -> None:
+        marked = replace(PAGE, text=f"This may be a repeat.\n{PAGE.text}")
+        self.assertEqual(judge(PAGE, marked, RECOVERY, fault="route"), {Count.MARKED: 1})
+        self.assertEqual(judge(PAGE, PAGE, RECOVERY, fault="route"), {Count.REPEATED: 1})
+        self.assertEqual(judge(PAGE, marked, RECOVERY, fault="restart"), {Count.REPEATED: 1})
+
+    def test_a_long_fault_raises_its_own_alert_once(self) -> None:
+        for messages, counts in [
+            (own("LinkDown"), [Count.OWN]),
+            (own("NodeDown"), [Count.MISSED, Count.FALSE]),
+            (own("LinkDown")[:1], [Count.OWN, Count.NOT_RESOLVED]),
+            (own("LinkDown") + own("LinkDown", 150), [Count.OWN, Count.REPEATED]),
+            (own("LinkDown", channel="shop"), [Count.OWN, Count.MISROUTED]),
+        ]:
+            self.assertEqual(judge(PAGE, RECOVERY, *messages, fault="link"), Counter(counts), messages)
+        self.assertEqual(judge(PAGE, RECOVERY, *own("LinkDown"), fault="link", seconds=10), {Count.FALSE: 1})
+
+    def test_unconfirmed_pages_are_due_without_a_quorum_and_replace_no_page(self) -> None:
+        unconfirmed = [firing(90, UNCONFIRMED + DOWN), resolved(115, f"{UNCONFIRMED}the alert for shop is withdrawn")]
+        confirmed = [firing(120, DOWN), RECOVERY]
+        for messages, counts in [
+            (unconfirmed + confirmed, [Count.UNCONFIRMED]),
+            (unconfirmed, [Count.UNCONFIRMED, Count.MISSED]),
+            (confirmed, [Count.MISSED]),
+            ([PAGE, RECOVERY, firing(90, f"{UNCONFIRMED}blog is CRITICAL")], [Count.FALSE]),
+        ]:
+            self.assertEqual(judge(*own("AlertingDown"), *messages, fault="kill-two"), Counter([Count.OWN, *counts]))
+        self.assertEqual(judge(*unconfirmed, *confirmed, fault="route"), {Count.FALSE: 1})
+
+
+class Reports(unittest.TestCase):
+    def test_the_total_has_the_times_and_counts_of_all_rounds(self) -> None:
+        results = [Result("site", "link", 0, {"site": n}, {"unconfirmed": ["a page"]}) for n in range(1, 22)]
+        self.assertTrue(Report(results, []).has_passed())
+        results[0].findings["failed steps"] = ["Pulsar: 1 events are missing"]
+        self.assertFalse(Report(results, []).has_passed())
+        self.assertIn("all | 21 | 21 | 11 | 20 | 21 | 0 | 0 | 0 | 0 | 0 | 0 | 1 | 0 | 21 | 0", str(Report(results, [])))
+
+
+def draw(seed: int) -> list[rounds.Round]:
+    return list(itertools.islice(rounds.draw(seed, list(rounds.SYSTEM_OF), list(FAULTS)), len(Kind)))
+
+
+class Rounds(unittest.TestCase):
+    def test_a_seed_or_the_text_of_a_round_repeats_it(self) -> None:
+        self.assertEqual([rounds.parse(str(plan)) for plan in draw(1)], draw(1))
+        self.assertNotEqual(draw(1), draw(2))
+
+    def test_a_short_run_has_every_kind_of_fault(self) -> None:
+        self.assertEqual({FAULTS[plan.fault].kind for plan in draw(1)}, set(Kind))
+
+    def test_invalid_rounds_are_rejected(self) -> None:
+        for text in ["", "sight", "site/lynx", "site/link:leader", "site/link:n9:before:1:1"]:
+            self.assertRaises(ArgumentTypeError, rounds.parse, text)

@@ -1,0 +1,237 @@
+"""Compares the messages with what was injected, by the rules of docs/reference/alerting.md.
+
+Every message of the run is judged, however late it comes. One that nothing explains is a false page.
+"""
+
+import itertools
+import math
+import re
+from collections import defaultdict
+from collections.abc import Iterator
+from dataclasses import dataclass
+from enum import Enum
+
+from ..chat import Message
+from ..company import Page
+from ..parts.monitor import Kind, MonitorFault
+from . import notices
+from .notices import Notice
+
+# The slowest outage takes 80 s, and after a failover agents and jobs get a minute or more to reconnect.
+PAGE_TIMEOUT = 180
+# After an outage of the monitor or its store, the alerts of rules keep firing for three minutes.
+RECOVERY_TIMEOUT = PAGE_TIMEOUT + 60
+# An alert about the monitor waits a minute, of which up to half passes until the monitor trusts the repair.
+MIN_ALERT_SECONDS = 30
+# `node` and `lag` become CRITICAL after this time, which pages again.
+WORSE_SECONDS = 300
+# These need the history store.
+RULES = {"payments", "deployment"}
+# A node detects these without a quorum, because they need no rule, source, agent or pushed report.
+CHECKS = {"site", "hang", "certificate", "redis", "redis-full", "failover", "lag", "host"}
+# Without a quorum no source reports the switch, so the host behind it pages.
+SYMPTOMS = {"switch": "printer is"}
+
+
+class Count(str, Enum):
+    MISSED = "missed"
+    FALSE = "false"
+    REPEATED = "repeated"
+    MISROUTED = "misrouted"
+    NO_CAUSE = "cause not named"
+    NOT_RESOLVED = "not resolved"
+    FAILED_STEP = "failed steps"
+    # These are no failures.
+    MARKED = "marked repeats"
+    UNCONFIRMED = "unconfirmed"
+    OWN = "about the monitor"
+
+    @property
+    def is_failure(self) -> bool:
+        return self not in (Count.MARKED, Count.UNCONFIRMED, Count.OWN)
+
+
+@dataclass(frozen=True)
+class Finding:
+    count: Count
+    # A time in the round that it belongs to.
+    at: float
+    text: str
+
+
+@dataclass(eq=False)
+class Outage:
+    name: str
+    expected: Page | None
+    start: float
+    repaired: float = math.inf
+
+    def explains(self, notice: Notice) -> bool:
+        if not self.expected or notice.message.at < self.start or notice.own_alert:
+            return False
+        symptom = SYMPTOMS.get(self.name) if notice.unconfirmed_by else None
+        return any(re.search(subject, notice.subject) for subject in [self.expected.subject, symptom] if subject)
+
+
+@dataclass(eq=False)
+class Disruption:
+    """A period with a fault of the monitor."""
+
+    fault: MonitorFault
+    is_long: bool
+    start: float
+    end: float = math.inf
+
+    def blocks(self, outage: str) -> bool:
+        return self.fault.blocks or (self.fault.kind is Kind.STORE and outage in RULES)
+
+
+class Verdict:
+    def __init__(self, messages: list[Message], outages: list[Outage], disruptions: list[Disruption]) -> None:
+        self.outages = [outage for outage in outages if outage.expected]
+        self.disruptions = disruptions
+        self.notices = notices.read(messages)
+        self.by_cause: dict[Outage | Disruption | None, list[Notice]] = defaultdict(list)
+        open_causes: dict[str, Outage | Disruption | None] = {}
+        for notice in self.notices:
+            cause = open_causes.pop(notice.key) if notice.key in open_causes else self.cause_of(notice)
+            if notice.is_firing and not isinstance(cause, Outage):
+                open_causes[notice.key] = cause
+            self.by_cause[cause].append(notice)
+
+    def cause_of(self, notice: Notice) -> Outage | Disruption | None:
+        at = notice.message.at
+        outage = self.outage_of(notice)
+        if not notice.own_alert and not (notice.unconfirmed_by and outage):
+            return outage
+        for one in reversed(self.disruptions):
+            is_in_time = one.start + MIN_ALERT_SECONDS <= min(at, one.end) and at <= self.deadline(one.end)
+            if is_in_time and (notice.own_alert or "AlertingDown") in (one.fault.alert, *one.fault.optional):
+                return one
+        return None
+
+    def outage_of(self, notice: Notice) -> Outage | None:
+        for outage in filter(lambda outage: outage.explains(notice), reversed(self.outages)):
+            if notice.message.at <= self.deadline(outage.repaired, outage.name, RECOVERY_TIMEOUT):
+                return outage
+        return None
+
+    def deadline(self, since: float, outage: str = "", timeout: float = PAGE_TIMEOUT) -> float:
+        """The timeout starts again after a fault during which no message is promised."""
+        for one in self.disruptions:
+            if one.blocks(outage) and one.start < since + timeout:
+                since = max(since, one.end)
+        return since + timeout
+
+    def next_deadline(self, outage: Outage) -> float:
+        """Returns the deadline of the page, or after the repair that of the recovery."""
+        if outage.repaired < math.inf:
+            return self.deadline(outage.repaired, outage.name, RECOVERY_TIMEOUT)
+        return self.deadline(outage.start, outage.name)
+
+    def pages(self, outage: Outage) -> list[Notice]:
+        return [notice for notice in self.by_cause[outage] if notice.is_firing]
+
+    def is_open(self, outage: Outage) -> bool:
+        return any(notice.is_firing for notice in self.by_cause[outage][-1:])
+
+    def is_settled(self, outage: Outage) -> bool:
+        """True if the latest message that the outage calls for has arrived."""
+        if outage.repaired < math.inf:
+            return not self.is_open(outage)
+        return not outage.expected or bool(self.pages(outage))
+
+    def firing(self, at: float = math.inf) -> list[Notice]:
+        """Returns the unconfirmed alerts, and those about the monitor, that were open at a time."""
+        latest = {notice.key: notice for notice in self.notices if notice.message.at <= at}
+        return [
+            notice for notice in latest.values() if notice.is_firing and (notice.own_alert or notice.unconfirmed_by)
+        ]
+
+    def missing(self, disruption: Disruption) -> list[str]:
+        """Returns what a long fault must have sent by its end, apart from the cluster's pages, and has not."""
+        if not disruption.is_long:
+            return []
+        firing = self.firing(disruption.end)
+        missing = []
+        if (alert := disruption.fault.alert) and all(notice.own_alert != alert for notice in firing):
+            missing.append(f"Bellwether{alert}")
+        if disruption.fault.kind is Kind.QUORUM:
+            for outage in self.outages:
+                is_due = outage.name in CHECKS and outage.start < disruption.end <= outage.repaired
+                is_paged = any(page.message.at < disruption.end for page in self.pages(outage))
+                if is_due and not is_paged and not any(map(outage.explains, firing)):
+                    missing.append(f"the unconfirmed page for {outage.name}")
+        return missing
+
+    def findings(self, now: float) -> Iterator[Finding]:
+        """Leaves out the messages that can still arrive in time after `now`."""
+        yield from (finding(Count.FALSE, notice) for notice in without_recoveries(self.by_cause[None]))
+        for outage in self.outages:
+            yield from self.judge_outage(outage, now)
+        for disruption in self.disruptions:
+            yield from self.judge_disruption(disruption, now)
+
+    def judge_outage(self, outage: Outage, now: float) -> Iterator[Finding]:
+        assert outage.expected
+        pages = self.pages(outage)
+        if (pages[0].message.at if pages else now) > self.deadline(outage.start, outage.name):
+            yield Finding(Count.MISSED, outage.start, f"{outage.name} for #{outage.expected.channel}")
+        if self.is_open(outage) and now > self.deadline(outage.repaired, outage.name, RECOVERY_TIMEOUT):
+            yield Finding(Count.NOT_RESOLVED, outage.start, outage.name)
+        for notice in self.by_cause[outage]:
+            if notice.message.channel != outage.expected.channel:
+                yield finding(Count.MISROUTED, notice)
+            elif notice.is_firing and not re.search(outage.expected.cause, notice.summary):
+                yield finding(Count.NO_CAUSE, notice)
+            elif not notice.is_firing and notice.message.at < outage.repaired:
+                yield finding(Count.FALSE, notice)
+        for earlier, page in itertools.pairwise(pages):
+            is_worse = "WARNING" in earlier.subject and "CRITICAL" in page.subject
+            if not (is_worse and page.message.at > outage.start + WORSE_SECONDS):
+                yield self.repeat(page)
+        for earlier, notice in itertools.pairwise(self.by_cause[outage]):
+            if not earlier.is_firing and not notice.is_firing:
+                yield self.repeat(notice)
+
+    def judge_disruption(self, disruption: Disruption, now: float) -> Iterator[Finding]:
+        if now > disruption.end:
+            yield from (Finding(Count.MISSED, disruption.start, text) for text in self.missing(disruption))
+        seen = set()
+        for notice in without_recoveries(self.by_cause[disruption]):
+            count = Count.UNCONFIRMED if notice.unconfirmed_by else Count.OWN
+            yield self.repeat(notice) if notice.key in seen else Finding(count, disruption.start, str(notice))
+            seen.add(notice.key)
+            outage = self.outage_of(notice)
+            channel = outage.expected.channel if outage and outage.expected else "monitoring"
+            # A team is notified of the failures of its own receiver.
+            if notice.message.channel != channel and f"channel={notice.message.channel}/" not in notice.labels:
+                yield finding(Count.MISROUTED, notice)
+        deadline = self.deadline(disruption.end, timeout=RECOVERY_TIMEOUT)
+        # The next fault can keep the same alert firing.
+        later = [one.fault for one in self.disruptions if disruption.start < one.start < deadline]
+        continued = {alert for fault in later for alert in (fault.alert, *fault.optional) if alert}
+        for notice in self.firing(deadline) if now > deadline else []:
+            if notice in self.by_cause[disruption] and (notice.own_alert not in continued or notice in self.firing()):
+                yield finding(Count.NOT_RESOLVED, notice)
+
+    def repeat(self, notice: Notice) -> Finding:
+        """A fault can lose the outcome of an attempt. The next attempt must then say that it may be a repeat."""
+        kinds = {one.fault.kind for one in self.disruptions if one.start < notice.message.at < self.deadline(one.end)}
+        is_excused = kinds & {Kind.LINK, Kind.REGION, Kind.QUORUM, Kind.RECEIVER}
+        return finding(
+            Count.MARKED if is_excused and "may be a repeat" in notice.message.text else Count.REPEATED, notice
+        )
+
+
+def finding(count: Count, notice: Notice) -> Finding:
+    return Finding(count, notice.message.at, str(notice))
+
+
+def without_recoveries(listed: list[Notice]) -> Iterator[Notice]:
+    """Keeps a resolved notice that no firing one precedes, as after the receiver was unreachable."""
+    firing: dict[str, bool] = {}
+    for notice in listed:
+        if notice.is_firing or not firing.get(notice.key):
+            yield notice
+        firing[notice.key] = notice.is_firing
