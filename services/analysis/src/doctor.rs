@@ -99,15 +99,25 @@ impl Doctor {
 
 /// Runs the checks one after another, so that they occupy only one of the history's query slots.
 async fn examine_history(doctor: &Arc<Doctor>, resources: &Resources) -> Vec<DoctorCheckView> {
+    let staleness = match &doctor.history {
+        Some(history) => history.freshness_warnings().await,
+        None => Vec::new(),
+    };
     let mut views = Vec::new();
     let unscoped = HISTORY_CHECKS.into_iter().filter(|_| doctor.scope.is_all());
     for (check, examine) in SCRAPE_CHECKS.into_iter().chain(unscoped) {
-        views.push(check.view(query(Arc::clone(doctor), Arc::clone(resources), examine).await));
+        let outcome = query(Arc::clone(doctor), Arc::clone(resources), examine, staleness.clone());
+        views.push(check.view(outcome.await));
     }
     views
 }
 
-async fn query(doctor: Arc<Doctor>, resources: Resources, examine: Examine) -> Outcome {
+async fn query(
+    doctor: Arc<Doctor>,
+    resources: Resources,
+    examine: Examine,
+    staleness: Vec<String>,
+) -> Outcome {
     let Some(history) = doctor.history.clone() else {
         return Outcome::skipped("history is not enabled on this node");
     };
@@ -116,9 +126,9 @@ async fn query(doctor: Arc<Doctor>, resources: Resources, examine: Examine) -> O
     let run = move |context: QueryContext<'_>| {
         let context = context.for_display().with_store_timeout(time_limit / 2);
         let outcome = examine(&doctor, &context, &resources);
-        let mut warnings = context.store_warnings().into_iter().chain(context.warnings);
+        let mut warnings = context.store_warnings().into_iter().chain(staleness);
         Outcome { gap: outcome.gap.or(warnings.next()), ..outcome }
     };
-    let outcome = history.query_within(&scope, time_limit, run).await;
+    let outcome = history.query_stored(&scope, time_limit, run).await;
     outcome.unwrap_or_else(|history::Unavailable(reason)| Outcome::skipped(&reason))
 }

@@ -76,6 +76,27 @@ impl History {
             .await
     }
 
+    /// Waits until the store has all acknowledged samples. Returns the reasons why some may still be missing.
+    pub async fn freshness_warnings(&self) -> Vec<String> {
+        self.0.freshness_warnings().await
+    }
+
+    /// Like [`Self::query_within`], for several queries after one [`Self::freshness_warnings`], which is slow between
+    /// regions.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the store is not open, or the query timed out in the queue.
+    pub async fn query_stored<T: Send + 'static>(
+        &self,
+        scope: &Scope,
+        max_wait: Duration,
+        query: impl FnOnce(QueryContext<'_>) -> T + Send + 'static,
+    ) -> Result<T, Unavailable> {
+        let deadline = Instant::now() + max_wait.min(QUERY_TIMEOUT);
+        self.0.execute(scope, deadline, |_, context| query(context)).await
+    }
+
     /// Like [`Self::query`], for rules that need the external store. They have their own queue, so that they neither
     /// delay other queries nor wait for dashboards.
     ///
