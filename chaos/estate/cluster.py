@@ -5,6 +5,7 @@ import shutil
 import ssl
 import urllib.error
 import urllib.request
+from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -50,6 +51,10 @@ class Cluster:
         self.unreachable: set[str] = set()
         # An admin's token.
         self.token = ""
+        # Steps that cannot wait for the replicas, because a declared job or agent alerts if it stays silent.
+        self.after_bootstrap: list[Callable[[], object]] = []
+        # The seconds after which a request goes to the next node.
+        self.timeout = 5
 
     def start(self, config: Json) -> None:
         """Starts all nodes, and waits until the cluster can lose one."""
@@ -103,6 +108,8 @@ class Cluster:
             return self.token
 
         wait_until("the cluster to bootstrap", init, 60)
+        for step in self.after_bootstrap:
+            step()
         self.wait_until_redundant()
 
     def wait_until_redundant(self) -> None:
@@ -141,7 +148,7 @@ class Cluster:
         for name in [node] if node else self.running():
             request = urllib.request.Request(url(name) + path, data, headers, method=method)
             try:
-                with urllib.request.urlopen(request, timeout=5) as response:
+                with urllib.request.urlopen(request, timeout=self.timeout) as response:
                     return str(response.read().decode())
             except urllib.error.HTTPError as error:
                 cause = f"{error}: {error.read().decode()}"

@@ -19,7 +19,7 @@ def start(company: Company) -> None:
         path = urlsplit(json.loads(request(route))["ping_url"]).path
         repeat(10, lambda: (code := codes.get(name)) is None or request(f"{path}/{code}"))
 
-    company.after_start += [lambda: schedule("backup"), lambda: schedule("invoices")]
+    company.cluster.after_bootstrap += [lambda: schedule("backup"), lambda: schedule("invoices")]
     company.faults["missed-job"] = Fault(
         "The backup does not run",
         Page("data", "backup is", "report"),

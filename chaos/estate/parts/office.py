@@ -85,13 +85,12 @@ def add_agent(company: Company, name: str, switch_port: str) -> None:
     company.resource("platform", "HOST", name, check={"host": {}}, probe_agent=name, thresholds=limits)
 
     def enrol() -> None:
-        Path(f"{name}.token").write_text(company.cluster.json("agent", "token", "create")["token"])
+        Path(f"{name}.token").write_text(company.cluster.json("agent", "token", "create", node="n1")["token"])
         servers = [f"--server={url(node)}" for node in PORTS]
         options = f"--name {name} --data-dir {name} --config agent.yaml --token-file {name}.token"
         Process(name, *on(name), company.binaries / "bellwether-agent", *servers, *options.split())
 
-    # An agent that is declared but not enrolled would soon alert.
-    company.after_start.insert(0, enrol)
+    company.cluster.after_bootstrap.append(enrol)
 
 
 def mount_disk(company: Company) -> None:
