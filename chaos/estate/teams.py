@@ -1,5 +1,6 @@
 """The two teams that have their own users, tokens and receivers, as in docs/operate/teams.md."""
 
+import copy
 import re
 import shlex
 from pathlib import Path
@@ -26,7 +27,9 @@ def invite(company: Company) -> None:
 
 def add_user(company: Company, name: str, rights: list[str]) -> None:
     """Creates a user and accepts the invitation. The script as-NAME runs commands with the same rights."""
-    cluster = company.cluster
+    cluster = copy.copy(company.cluster)
+    # A development build on a busy machine takes many seconds to hash a password.
+    cluster.timeout = 60
     link = cluster.cli("user", "create", name, *rights).strip()
     cluster.request("/auth/set-password", {"key": re.split("[#=]", link)[-1], "password": company.password})
     company.tokens[name] = cluster.cli("token", "create", f"{name}-cli", *rights).strip()

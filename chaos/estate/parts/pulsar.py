@@ -22,7 +22,7 @@ def start(company: Company) -> None:
     # Without its optimising compiler, the broker needs less CPU to start.
     broker = ["env", "JAVA_TOOL_OPTIONS=-XX:TieredStopAtLevel=1", component("pulsar")]
     Process("pulsar", *broker, "pulsar", PORT, ADMIN_PORT, f"bindAddress={HOST}", f"advertisedAddress={HOST}")
-    wait_until("Pulsar to start", lambda: admin("namespaces/public/default"))
+    wait_until("Pulsar to start", lambda: admin("namespaces/public/default"), 600)
     company.config.setdefault("sinks", []).append({"pulsar": {"url": URL, "admin_url": ADMIN_URL, "topic": topic.NAME}})
 
     def subscribe() -> None:
