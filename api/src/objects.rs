@@ -281,7 +281,7 @@ pub(crate) async fn write(
     body: Option<Value>,
 ) -> Result<Vec<NodeView>, ApiError> {
     let audit = |[before, after]: [Value; 2]| api.audit_record(Object { name, before, after });
-    let precondition = expected.precondition(body.as_ref());
+    let precondition = expected.precondition(body.as_ref())?;
     let editor = editor(api);
     let written =
         Box::pin(service(api)?.write(&editor, (kind, name), body, precondition, audit)).await;

@@ -49,7 +49,7 @@ impl<T> StoredObjects<T> {
         after.check_limits([]).map_err(|limit| self.limit_error(limit))?;
         let edit = self.collection.edit(api.shards(), name).await?;
         let audit = self.audit_record(api, name, edit.before(), Some(value));
-        let stored = store(edit, &expected.precondition(Some(body)), Some(&after), audit).await;
+        let stored = store(edit, &expected.precondition(Some(body))?, Some(&after), audit).await;
         stored.map_err(|error| self.edit_error(name, expected, error))?;
         Ok(after.version())
     }
@@ -64,7 +64,7 @@ impl<T> StoredObjects<T> {
         let edit = self.collection.edit(api.shards(), name).await?;
         let before = edit.before().ok_or_else(|| self.not_found(name))?;
         let audit = self.audit_record(api, name, Some(before), None);
-        let deleted = store(edit, &expected.precondition(None), None, audit).await;
+        let deleted = store(edit, &expected.precondition(None)?, None, audit).await;
         deleted.map_err(|error| self.edit_error(name, expected, error))
     }
 

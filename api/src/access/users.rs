@@ -256,7 +256,7 @@ fn check_version(
     body: Option<&Value>,
 ) -> Result<(), ApiError> {
     let version = before.map(Record::version);
-    let detail = match expected.precondition(body) {
+    let detail = match expected.precondition(body)? {
         Precondition::Absent if version.is_some() => format!("the user {name} already exists"),
         Precondition::Version(wanted) if version.as_ref() != Some(&wanted) => {
             format!("the user {name} was modified since it was read; reload it")

@@ -39,7 +39,7 @@ struct Filter {
     params(
         ("from" = Option<String>, Query, description = "Earliest time", format = DateTime),
         ("to" = Option<String>, Query, description = "Latest time", format = DateTime),
-        ("kind" = Option<String>, Query, description = "Only this kind. Default: all except `inventory`", min_length = 1, max_length = 32),
+        ("kind" = Option<String>, Query, description = "Only this kind. Default: all except `inventory`", min_length = 1, max_length = 200),
         ("selector" = Option<String>, Query, description = "Only changes that concern resources with these labels", format = "label-selector", max_length = 8192),
         ("resource_id" = Option<String>, Query, description = "Only changes that concern this resource, its workload or a direct dependency. May be repeated", pattern = "^[A-Za-z0-9._:@-]{1,200}$"),
         ("limit" = Option<u32>, Query, description = "Page size. Default: 100", minimum = 1, maximum = 1000),

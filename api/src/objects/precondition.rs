@@ -28,13 +28,18 @@ pub(crate) struct Expected {
 }
 
 impl Expected {
-    pub(crate) fn precondition(&self, body: Option<&Value>) -> Precondition {
-        let in_body = body.and_then(|body| body["version"].as_str());
-        match self.if_match.as_deref().or(self.if_version.as_deref()).or(in_body) {
+    pub(crate) fn precondition(&self, body: Option<&Value>) -> Result<Precondition, ApiError> {
+        let in_body = match body.map(|body| &body["version"]) {
+            None | Some(Value::Null) => None,
+            Some(Value::String(version)) => Some(version.as_str()),
+            // Ignoring it would overwrite the change of someone else.
+            Some(_) => return Err(ApiError::invalid_at("/version", "expected a string in quotes")),
+        };
+        Ok(match self.if_match.as_deref().or(self.if_version.as_deref()).or(in_body) {
             None => Precondition::None,
             Some(ABSENT) => Precondition::Absent,
             Some(version) => Precondition::Version(version.to_owned()),
-        }
+        })
     }
 
     /// HTTP prescribes the status of a failed `If-Match` (RFC 9110, section 13.1.1).
@@ -89,4 +94,20 @@ fn version(text: &str) -> Result<String, String> {
     is_valid
         .then(|| text.to_owned())
         .ok_or_else(|| "expected an object's `version`, or `none`".to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_version_that_is_a_number_is_rejected() {
+        let expected = Expected { if_match: None, if_version: None };
+        let read = |version: Value| expected.precondition(Some(&json!({"version": version}))).ok();
+        assert!(read(json!(7)).is_none());
+        assert!(matches!(read(json!("7")), Some(Precondition::Version(_))));
+        assert!(matches!(read(Value::Null), Some(Precondition::None)));
+    }
 }
