@@ -25,7 +25,7 @@ use crate::{
 };
 
 /// Startup timeout, with headroom for a busy machine.
-const START_TIMEOUT: Duration = Duration::from_secs(90);
+const START_TIMEOUT: Duration = Duration::from_secs(180);
 /// Maximum number of log lines shown after a failed start.
 const MAX_ERROR_LINES: usize = 20;
 /// Timeout for admin API requests.

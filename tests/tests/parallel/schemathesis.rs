@@ -19,8 +19,8 @@ use serde_json::json;
 const EXAMPLES: &str = "10";
 /// The default seed; `BELLWETHER_SEED` overrides it.
 const SEED: &str = "20261121";
-/// Time limit for a run on a busy machine. It usually takes well under a minute.
-const RUN_TIMEOUT: Duration = Duration::from_secs(240);
+/// Time limit for a run on a busy machine. About 200 operations take several minutes of CPU time.
+const RUN_TIMEOUT: Duration = Duration::from_secs(1_200);
 /// Time limit for installing schemathesis.
 const INSTALL_TIMEOUT: Duration = Duration::from_secs(180);
 /// The exit code of a script when its program is not available on this machine.
