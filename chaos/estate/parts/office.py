@@ -84,13 +84,13 @@ def add_agent(company: Company, name: str, switch_port: str) -> None:
     limits = {"disk_usage_percent:_srv": {"critical": 95}} if name == "files" and "disk" in company.faults else {}
     company.resource("platform", "HOST", name, check={"host": {}}, probe_agent=name, thresholds=limits)
 
-    def enrol() -> None:
+    def enrol() -> Process:
         Path(f"{name}.token").write_text(company.cluster.json("agent", "token", "create", node="n1")["token"])
         servers = [f"--server={url(node)}" for node in PORTS]
         options = f"--name {name} --data-dir {name} --config agent.yaml --token-file {name}.token"
-        Process(name, *on(name), company.binaries / "bellwether-agent", *servers, *options.split())
+        return Process(name, *on(name), company.binaries / "bellwether-agent", *servers, *options.split())
 
-    company.cluster.after_bootstrap.append(enrol)
+    company.cluster.after_bootstrap.append(lambda: wait_until(f"a token for {name}", enrol))
 
 
 def mount_disk(company: Company) -> None:
