@@ -41,6 +41,8 @@ pub struct Broker {
     ip: IpAddr,
     port: u16,
     http: u16,
+    /// Reused, because building one parses the system's CAs, which would take CPU from a starting broker at each poll.
+    client: reqwest::Client,
     auth: Option<BrokerAuth>,
     /// Further settings and options for the launcher.
     arguments: Vec<String>,
@@ -122,6 +124,8 @@ impl Broker {
             ip,
             port,
             http,
+            // An idle connection would not survive a restart of the broker.
+            client: reqwest::Client::builder().pool_max_idle_per_host(0).build()?,
             auth: None,
             arguments: Vec::new(),
         })
@@ -208,7 +212,7 @@ impl Broker {
     /// Returns the broker's last error once retries time out.
     pub async fn create(&self, topic: &str, partitions: u32) -> Result<()> {
         let url = self.admin(&format!("persistent/{topic}/partitions"));
-        let put = || reqwest::Client::new().put(&url).header("content-type", "application/json");
+        let put = || self.client.put(&url).header("content-type", "application/json");
         eventually("the topic is created", REQUEST_TIMEOUT, async || {
             let response =
                 put().body(partitions.to_string()).timeout(REQUEST_TIMEOUT).send().await?;
@@ -238,12 +242,7 @@ impl Broker {
     /// Fails if the request fails.
     pub async fn delete(&self, topic: &str) -> Result<()> {
         let url = self.admin(&format!("persistent/{topic}/partitions?force=true"));
-        reqwest::Client::new()
-            .delete(url)
-            .timeout(REQUEST_TIMEOUT)
-            .send()
-            .await?
-            .error_for_status()?;
+        self.client.delete(url).timeout(REQUEST_TIMEOUT).send().await?.error_for_status()?;
         Ok(())
     }
 
@@ -314,7 +313,7 @@ impl Broker {
     }
 
     fn request(&self, method: Method, path: &str) -> Result<RequestBuilder> {
-        let mut request = reqwest::Client::new().request(method, self.admin(path));
+        let mut request = self.client.request(method, self.admin(path));
         if let Some(broker_auth) = &self.auth {
             request = request.bearer_auth(broker_auth.token(REQUEST_TIMEOUT)?);
         }
