@@ -122,6 +122,9 @@ pub struct Dispatcher {
     dropped_alerts: u64,
     /// See [`Self::set_mixed_versions`].
     has_mixed_versions: bool,
+    /// True while a node of version 0.3.0 may become leader. There a cause or an inhibiting alert mutes for all
+    /// receivers, so an alert that only this version sends would page again after each change of leader.
+    pub mutes_for_all: bool,
     /// See [`Self::set_team_labels`].
     team_labels: crate::TeamLabels,
 }

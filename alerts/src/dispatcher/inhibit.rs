@@ -123,7 +123,7 @@ impl Dispatcher {
         let shared = deliveries.filter(|delivery| delivery.scope.is_all());
         let delivered: Ids = shared.flat_map(|delivery| &delivery.told).copied().collect();
         let may_hide_notifications = |(id, alert): &Entry<'_>| {
-            if delivered.contains(id) {
+            if self.mutes_for_all || delivered.contains(id) {
                 true
             } else if alert.label(NAME) == HEALTH_ALERT_NAME {
                 routed.contains(id) && !muted.contains_key(id)

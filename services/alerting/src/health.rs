@@ -80,7 +80,9 @@ impl HealthAlerts {
     ) {
         let all = resources.unhealthy.iter().flat_map(|(_, rows)| rows);
         let mut causes = Causes::of(all.clone());
-        Selection::new(dispatcher, settings, now).apply(&mut causes, all, &mut self.recipients);
+        if !dispatcher.mutes_for_all {
+            Selection::new(dispatcher, settings, now).apply(&mut causes, all, &mut self.recipients);
+        }
         let (mut cached, mut unnamed) = (std::mem::take(&mut self.cache), 0);
         for (shard, rows) in &resources.unhealthy {
             let origin = format!("health/{shard}");

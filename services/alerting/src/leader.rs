@@ -291,6 +291,7 @@ impl LeaderState {
                 is_upgraded: shards.rules_version() >= UPGRADED_RULES_VERSION,
             };
             dispatcher.set_mixed_versions(!resources.is_upgraded);
+            dispatcher.mutes_for_all = shards.rules_version() < raft::CONFIG_RULES;
             health.raise(&mut dispatcher, &resources, settings, now);
             dispatcher.confirm_time(shards.confirmed_now().unwrap_or_default());
             dispatcher.advance(&settings.dispatch, now);

@@ -50,6 +50,23 @@ fn each_team_is_notified_once_of_a_mass_failure_with_its_cause() {
 }
 
 #[test]
+fn alerts_that_0_3_0_would_mute_again_wait_until_all_nodes_are_upgraded() {
+    let mut sim = teams();
+    sim.dispatcher.mutes_for_all = true;
+    fail(&mut sim, "db", "unrouted", Critical);
+    sim.label("db", "role", "source");
+    fail(&mut sim, "web", "bank", Critical);
+    sim.label("replica", "team", "dba");
+    sim.label("replica", "role", "target");
+    sim.set("replica", Critical);
+    assert_eq!(sim.lines(100), NONE);
+    sim.dispatcher.mutes_for_all = false;
+    let mut sent = sim.lines(200);
+    sent.sort();
+    assert_eq!(sent, ["bank +web:critical", "ops +replica:critical"]);
+}
+
+#[test]
 fn other_receivers_get_the_representative_only_if_it_does_not_recover_with_its_cause() {
     for (status, expected) in [(Healthy, "shop -web"), (Critical, "ops +web:critical")] {
         let mut sim = teams();
