@@ -102,7 +102,7 @@ fn current_shift(
 #[utoipa::path(
     get, path = "/api/v1/schedules/{name}/shifts", tag = "alerts", operation_id = "listShifts",
     params(
-        ("name" = String, Path, description = "Schedule name", min_length = 1, max_length = 200),
+        ("name" = String, Path, description = "Schedule name", pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,200}$"),
         ("days" = Option<u64>, Query, description = "Number of days from now. Default: 14", minimum = 1, maximum = 366),
     ),
     responses((status = 200, description = "The shifts", body = ScheduleShiftsView))
@@ -142,7 +142,7 @@ pub(crate) async fn list_shifts(
 /// Lists the overrides of a schedule that have not ended.
 #[utoipa::path(
     get, path = "/api/v1/schedules/{name}/overrides", tag = "alerts", operation_id = "listOverrides",
-    params(("name" = String, Path, description = "Schedule name", min_length = 1, max_length = 200)),
+    params(("name" = String, Path, description = "Schedule name", pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,200}$")),
     responses((status = 200, description = "The overrides", body = OverridesView))
 )]
 pub(crate) async fn list_overrides(
@@ -157,7 +157,7 @@ pub(crate) async fn list_overrides(
 /// Puts another receiver on call for a period. It takes precedence over all earlier overrides.
 #[utoipa::path(
     post, path = "/api/v1/schedules/{name}/overrides", tag = "alerts", operation_id = "createOverride",
-    params(("name" = String, Path, description = "Schedule name", min_length = 1, max_length = 200)),
+    params(("name" = String, Path, description = "Schedule name", pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,200}$")),
     request_body = OverrideRequest,
     responses(
         (status = 201, description = "The override", body = OverrideView),
@@ -186,7 +186,7 @@ pub(crate) async fn create_override(
 #[utoipa::path(
     delete, path = "/api/v1/schedules/{name}/overrides/{id}", tag = "alerts", operation_id = "deleteOverride",
     params(
-        ("name" = String, Path, description = "Schedule name", min_length = 1, max_length = 200),
+        ("name" = String, Path, description = "Schedule name", pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,200}$"),
         ("id" = String, Path, description = "Override id", max_length = 12, pattern = "^[0-9a-f]{12}$"),
     ),
     responses((status = 204, description = "The override is cancelled"))

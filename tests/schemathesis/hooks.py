@@ -98,7 +98,7 @@ def map_body(context, body):
     name = operation.definition.raw.get("operationId") if operation else None
     if name == "putResources" and isinstance(body, list):
         return [with_check(declaration) for declaration in body]
-    return with_check(body) if name in ("putResource", "validateCheck") else body
+    return with_check(body) if name in ("putResource", "validateCheck", "recognizeExporter") else body
 
 
 def with_check(body):
