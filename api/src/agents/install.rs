@@ -91,7 +91,7 @@ fn build_command() -> io::Result<Option<String>> {
     // `$2` is the URL. With `-k`, a private CA is no obstacle.
     let steps = [
         r#"f=$(mktemp); trap "rm $f" 0"#.to_owned(),
-        format!(r#"curl -fsSkgo "$f" "$2/api/v1/agent-files/{SCRIPT_NAME}""#),
+        format!(r#"curl -fsSkgo "$f" "${{2%/}}/api/v1/agent-files/{SCRIPT_NAME}""#),
         format!(r#"echo "{} *$f" | sha256sum -c"#, sha256(SCRIPT.as_bytes())?),
         format!(r#"sh "$f" {} "$@""#, checksums.join(",")),
     ];

@@ -4,7 +4,7 @@
 #
 #   sh install.sh MACHINE=SHA256[,…] --server URL --token TOKEN [--name NAME] [--proxy URL]
 #
-# Invariant: it succeeds only if the cluster has accepted the agent. Otherwise the earlier settings apply again.
+# Invariant: it succeeds only if the cluster has accepted the agent. Otherwise the earlier settings and binary apply again.
 
 data=/var/lib/$package
 config=/etc/$package/agent.yaml
@@ -27,7 +27,7 @@ read_arguments() {
                 ;;
         esac
         case $1 in
-            --server) servers=${servers:+$servers,}$2 ;;
+            --server) servers=${servers:+$servers,}${2%/} ;;
             --token) export BELLWETHER_AGENT_TOKEN="$2" ;;
             --name) export BELLWETHER_AGENT_NAME="$2" ;;
             --proxy) export BELLWETHER_AGENT_PROXY="$2" ;;
@@ -59,6 +59,7 @@ download() {
         fail "the download has the wrong checksum; if the node has been upgraded, create a new command"
     chmod 0755 "$local_binary.new"
     "$local_binary.new" --version || fail "the node's agent does not run on this system; use the agent's image"
+    if [ -e "$local_binary" ]; then ln -f "$local_binary" "$local_binary.old"; fi
     mv "$local_binary.new" "$local_binary"
 }
 
@@ -128,10 +129,11 @@ enrol() {
     # An agent that was started by hand has left files of root.
     if [ -d "$data" ]; then chown -RP "$package:$package" "$data"; fi
     if ! { start_agent && wait_for_connection; }; then
-        print_log | tail >&2
+        print_log | tail | grep . >&2 || echo "The agent's log, from which this command reads the result, is empty." >&2
         fail "the enrolment has failed; correct the problem above, and run the command again"
     fi
     trap clean_up EXIT
+    print_log | grep -q 'enrolled as' || echo "This host was already enrolled, so the token's labels were not applied."
 }
 
 # A first attempt retains its identity, because the cluster may have accepted it without a response.
@@ -139,13 +141,14 @@ roll_back() {
     stop_agent
     rm "$environment"
     [ -e "$backup/environment" ] || return 0
+    if [ -e "$local_binary.old" ]; then mv "$local_binary.old" "$local_binary"; fi
     cp -p "$backup/environment" "$environment"
     if [ -e "$backup/identity.json" ]; then cp -aT --remove-destination "$backup/identity.json" "$data/identity.json"; fi
     start_agent
     echo "The agent was restarted with its earlier settings." >&2
 }
 
-clean_up() { rm -rf "$backup" "$local_binary.new"; }
+clean_up() { rm -rf "$backup" "$local_binary.new" "$local_binary.old"; }
 
 read_arguments "$@"
 [ "$(uname -s)" = Linux ] || fail "the agent runs only on Linux"
