@@ -32,13 +32,14 @@ use std::{
 };
 
 use endpoint::scrape::until_next_slot;
-use model::{Millis, ResourceId, ShardId, WallTime, agent::agent_id};
+use model::{Millis, NodeId, ResourceId, ShardId, WallTime, agent::agent_id};
 use parking_lot::Mutex;
+use raft::Role;
 use serde_json::Value;
 use series::{Labels, Scope};
 use tokio::{
     sync::{Semaphore, watch},
-    time::sleep,
+    time::{sleep, timeout},
 };
 use tracing::{debug, warn};
 
@@ -247,6 +248,16 @@ pub(crate) async fn run(shared: Arc<Shared>, mut jobs: watch::Receiver<Arc<Job>>
     }
 }
 
+/// Delays a scrape that is due during an election, which no node would otherwise make.
+async fn wait_for_election(mut role: watch::Receiver<Role>, own: NodeId, interval: Millis) {
+    let is_decided = |role: &Role| match role {
+        Role::Leader(_) => true,
+        // The winner is a follower until it has opened its term.
+        Role::Follower { leader } => leader.is_some_and(|leader| leader != own),
+    };
+    let _ = timeout(interval.as_duration() / 2, role.wait_for(is_decided)).await;
+}
+
 /// Scrapes a target until the sender of its plan is dropped.
 async fn scrape_loop(shared: Arc<Shared>, target: Target, mut plans: watch::Receiver<Plan>) {
     let hash = xxhash_rust::xxh3::xxh3_64(format!("{} {}", target.labels, target.url).as_bytes());
@@ -292,6 +303,9 @@ async fn scrape_loop(shared: Arc<Shared>, target: Target, mut plans: watch::Rece
             publish(&state, &plan);
             continue;
         };
+        if plan.place == Place::Leader {
+            wait_for_election(role.clone(), shared.shards.node_id(), plan.interval).await;
+        }
         if is_own(&plan) {
             let request = ScrapeRequest { target: target.clone(), plan: plan.clone() };
             let (seconds, error) =

@@ -165,3 +165,13 @@ fn staleness_markers_that_were_not_stored_are_written_again() {
         cache.advance();
     }
 }
+
+#[tokio::test]
+async fn a_scrape_waits_until_an_election_is_decided() {
+    let follower = |leader: Option<u64>| Role::Follower { leader: leader.map(NodeId) };
+    for (leader, is_decided) in [(None, false), (Some(1), false), (Some(2), true)] {
+        let (_sender, role) = watch::channel(follower(leader));
+        let wait = wait_for_election(role, NodeId(1), Millis::from_secs(3_600));
+        assert_eq!(futures_util::FutureExt::now_or_never(wait).is_some(), is_decided);
+    }
+}
