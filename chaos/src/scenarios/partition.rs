@@ -88,6 +88,8 @@ pub(super) async fn drop_packets_during(
     testbed.record_leader_change();
     rules(network(testbed)?)?;
     let ran = meanwhile(testbed).await;
+    // Delayed probes arrive as soon as the first node is healed.
+    testbed.record_leader_change();
     network(testbed)?.heal()?;
     ran?;
     testbed.record_leader_change();
