@@ -104,7 +104,7 @@ class Cluster:
     def bootstrap(self) -> None:
         def init() -> str:
             output = run(self.binary, "--server", "unix:n1/data", "cluster", "init", "--admin=estate", "-o", "json")
-            self.token = json.loads(output)["token"]
+            self.token = str(json.loads(output)["token"])
             return self.token
 
         wait_until("the cluster to bootstrap", init, 60)
