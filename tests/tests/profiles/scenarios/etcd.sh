@@ -12,6 +12,7 @@ for n in 1 2 3; do
     # The group identifies the member's outgoing connections.
     setpriv --regid "$n" --clear-groups \
         etcd --name "m$n" --data-dir "data/$n" --log-level error --quota-backend-bytes "${quotas[n]}" \
+        --max-request-bytes "${quotas[1]}" \
         --listen-client-urls "http://127.0.0.$n:2379" --advertise-client-urls "http://127.0.0.$n:2379" \
         --listen-peer-urls "http://127.0.0.$n:2380" --initial-advertise-peer-urls "http://127.0.0.$n:2380" \
         --initial-cluster m1=http://127.0.0.1:2380,m2=http://127.0.0.2:2380,m3=http://127.0.0.3:2380 &
@@ -25,8 +26,11 @@ stays_healthy
 stop $!
 
 call() { curl --noproxy '*' --silent --fail "127.0.0.1:2379/v3/$1" --data "$2"; }
-echo "{\"key\": \"YQ==\", \"value\": \"$(head -c 200000 /dev/zero | base64 -w 0)\"}" >large.json
-while call kv/put @large.json >/dev/null; do sleep 0.05; done
+put() { echo "{\"key\": \"YQ==\", \"value\": \"$(head -c "$1" /dev/zero | base64 -w 0)\"}" | call kv/put @- >/dev/null; }
+# One write nearly fills the quota. A database that fills slowly pages twice, as it should: WARNING, then CRITICAL.
+used=$(call maintenance/status '{}' | sed -E 's/.*"dbSize":"([0-9]+)".*/\1/')
+put $((quotas[1] - used - 100000))
+while put 200000; do sleep 0.05; done
 pages_once "quota"
 # The profile's remedy.
 status=$(call maintenance/status '{}')
