@@ -29,11 +29,11 @@ fn paths(kind: &str) -> &'static [&'static str] {
             "kinds.nats|services|subnets|vpns",
             "metrics.only.dropped_packets_per_sec|port_allocation_errors_per_sec",
         ],
-        "docker" => &["optional|required|rules"],
+        "docker" => &["max_resources|optional|required|rules"],
         "domain" => &["registrar"],
-        "gpu" => &["ignore_xids"],
+        "gpu" => &["ignore_xids|max_resources"],
         "host" => &["ignore"],
-        "kafka" => &["ignore_stalls"],
+        "kafka" => &["ignore_stalls|max_resources"],
         "mysql" => &[
             "replicas",
             "rules.commits_hang|connection_limits|corruption|group_member|group_quorum|query_failed|read_only",
@@ -49,9 +49,11 @@ fn paths(kind: &str) -> &'static [&'static str] {
             "replicas",
             "rules.commits_hang|read_only|rejected_logins|replica_missing|sentinel_failover|slow_save",
         ],
-        "snmp" => {
-            &["ignore_faults", "profiles.sensors.minimum", "profiles.states.bits|count|per_port"]
-        }
+        "snmp" => &[
+            "ignore_faults|max_resources",
+            "profiles.sensors.minimum",
+            "profiles.states.bits|count|per_port",
+        ],
         "systemd" => &["allow_stopped"],
         _ => &[],
     }
