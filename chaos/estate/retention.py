@@ -19,13 +19,14 @@ from pathlib import Path
 from typing import Any
 
 from . import system
-from .cluster import Cluster, url
+from .cluster import Cluster
 from .company import Company
 from .system import EstateError, Process, UnavailableError, log, wait_until
 
 # The growth that counts as flat, in addition to 10 %. For memory and disk, it is about one memtable.
 ALLOWANCES = {"memory, MiB": 16, "threads": 4, "open files": 16, "files on disk": 16, "disk, MiB": 32}
 MINUTE, HOUR, DAY = 60, 3600, 86400
+URL = "http://127.0.0.1:7620"
 API, INFRASTRUCTURE = "/api/v1", "/api/v1/infrastructure"
 REPORT = f"{INFRASTRUCTURE}/resources/service:keys/observations"
 # The times of day that the clock steps to, and those at which data is checked: on both sides of each retention.
@@ -115,7 +116,7 @@ def is_rejected(status: int, path: str, body: object = None, key: str = "") -> b
     headers = {"Content-Type": "application/json", "Idempotency-Key": key} if body else {}
     data = json.dumps(body).encode() if body else None
     try:
-        urllib.request.urlopen(urllib.request.Request(url("n1") + path, data, headers), timeout=5).close()
+        urllib.request.urlopen(urllib.request.Request(URL + path, data, headers), timeout=5).close()
     except urllib.error.HTTPError as error:
         if error.code != status:
             raise
@@ -126,8 +127,7 @@ def is_rejected(status: int, path: str, body: object = None, key: str = "") -> b
 class Run:
     def __init__(self, company: Company) -> None:
         self.company, self.clock = company, Clock()
-        self.request = company.cluster.request
-        self.cli = partial(system.run, *self.clock.launcher, company.cluster.binary, "--server", url("n1"))
+        self.cli = partial(system.run, *self.clock.launcher, company.cluster.binary, "--server", URL)
         self.start = (time.time() // DAY + 2) * DAY
         self.created: dict[int, float] = {}
         self.watches: dict[str, str] = {}
@@ -143,6 +143,7 @@ class Run:
         config: system.Json = {
             "node": {"name": "n1", "data_dir": "n1"},
             "cluster": {"shards": 2},
+            "listen": {"http": URL.removeprefix("http://"), "grpc": "127.0.0.1:0", "peer": "127.0.0.1:0"},
             "resources": [],
             "alerts": {"route": route, "receivers": [*company.config["alerts"]["receivers"], {"name": "none"}]},
             "history": {"rollups": [{"after": "7d", "every": "1h"}]},
@@ -162,6 +163,15 @@ class Run:
             self.clock.step(2 * HOUR)
             time.sleep(1)
 
+    def request(self, path: str, body: object = None) -> str:
+        data = None if body is None else json.dumps(body).encode()
+        request = urllib.request.Request(URL + path, data, {"Content-Type": "application/json"})
+        try:
+            with urllib.request.urlopen(request, timeout=30) as response:
+                return str(response.read().decode())
+        except urllib.error.HTTPError as error:
+            raise EstateError(f"{path}: {error}: {error.read().decode()}") from error
+
     def get(self, path: str, **query: object) -> Any:
         return json.loads(self.request(f"{API}/{path}?{urllib.parse.urlencode(query)}"))
 
@@ -171,7 +181,7 @@ class Run:
         resources[1]["labels"]["version"] = name
         Path(f"{name}.yaml").write_text(json.dumps({"resources": resources}))
         self.cli("config", "apply", "--replace-file", f"{name}.yaml")
-        with urllib.request.urlopen(f"{url('n1')}{INFRASTRUCTURE}/resources", timeout=5) as response:
+        with urllib.request.urlopen(f"{URL}{INFRASTRUCTURE}/resources", timeout=5) as response:
             self.watches[name] = f"{INFRASTRUCTURE}/watch?cursor={response.headers['Bellwether-Cursor']}"
         is_rejected(422, REPORT, {"outcome": "ok"}, name)
         self.keys.append(name)

@@ -1,0 +1,249 @@
+"""Follows docs/operate/upgrade.md from 0.3.0 under load and during outages, and then restores backups."""
+
+import json
+import os
+import shutil
+import time
+from functools import partial
+from pathlib import Path
+
+from .. import system
+from ..cluster import PORTS
+from ..company import Company, Fault, Page
+from ..drill import Drill, Outage
+from ..load import Load
+from ..parts import kubernetes, pulsar
+from ..system import ISOLATED, EstateError, Server, log, wait_until
+from . import mixed, records, restore, state
+from .agents import ADDRESSES, Agent
+from .views import Snapshot, verdict
+from .writes import SCRAPE_SECONDS, Exporter, Writer
+
+PARTS = {"kubernetes": kubernetes.start, "pulsar": pulsar.start}
+CHECKS = 100
+CHECKS_PER_AGENT = 10
+# The minimum of `history.late`. A spool must also deliver older samples.
+LATE_SECONDS = 60
+# These last from before the upgrade until after the last restore.
+LONG = ["acknowledged", "ignored", "payments", "silenced", "planned"]
+# Named after the number of upgraded nodes, and the version that leads `meta` and so sends the notifications.
+PHASES = ["1-new", "0-old", "1-old", "2-new", "2-old", "3-new"]
+# The keys of each view whose change docs/operate/upgrade.md announces.
+CHANGES = {"alerts": "summary"}
+
+
+class Upgrade:
+    def __init__(self, company: Company, old: Path) -> None:
+        self.company = company
+        self.cluster = company.cluster
+        self.old = old
+        self.new = company.cluster.binary
+        self.drill = Drill(company)
+        self.load = Load(company, [""] * CHECKS + list(ADDRESSES) * CHECKS_PER_AGENT)
+        self.broken: set[str] = set()
+        self.server = Server(lambda path, _: (503 if path[1:] in self.broken else 200, "tills 1\n"))
+        self.exporter = Exporter(self.cluster, self.broken)
+        self.open: list[Outage] = []
+        self.verdicts: list[bool] = []
+
+    def fault(self, name: str, page: Page | None) -> None:
+        steps = partial(self.broken.add, name), partial(self.broken.remove, name)
+        self.company.faults[name] = Fault(f"{name} fails", page, *steps)
+
+    def endpoint(self, name: str, team: str = "shop", **keys: object) -> None:
+        self.fault(name, None if name in ["silenced", "planned"] else Page(team, name, "503"))
+        self.company.resource(team, "ENDPOINT", name, url=f"{self.server.url}/{name}", **keys)
+
+    def configure(self) -> None:
+        """Declares the faults, with only the settings that 0.3.0 has."""
+        config = self.company.config
+        for name in set(LONG) - {"payments"}:
+            self.endpoint(name)
+        for phase in PHASES:
+            self.endpoint(f"during-{phase}")
+            self.endpoint(f"since-{phase}")
+            self.endpoint(f"remote-{phase}", probe_agent="berlin")
+        self.endpoint("cause")
+        self.endpoint("dependent", "data", depends_on=["endpoint:cause"])
+        self.fault("payments", Page("shop", "Payments", "fail"))
+        targets = [{"targets": [self.exporter.address]}]
+        self.company.scrape(job_name="shop", scrape_interval=f"{SCRAPE_SECONDS}s", static_configs=targets)
+        config["history"]["remote_write"] = [{"url": f"{self.server.url}/write"}]
+        config["history"]["late"] = f"{LATE_SECONDS}s"
+        # The alerts that only create state go to no channel.
+        config["alerts"]["receivers"].append({"name": "nobody"})
+        self.company.route("nobody", "team=own")
+        details = {"labels": {"team": "shop"}, "annotations": {"summary": "Payments fail"}}
+        rule = {"alert": "Payments", "expr": "payments_failing > 0", "for": "5s", **details}
+        Path("rules.yml").write_text(json.dumps({"groups": [{"name": "shop", "rules": [rule]}]}))
+        config["alerts"]["rule_files"] = [os.path.abspath("rules.yml")]
+        webhook = {"url": self.server.url}
+        config["actions"] = [{"name": "diagnose", "selector": "load=yes", "mode": "auto", "webhook": webhook}]
+        config["status_pages"] = [{"name": "shop", "components": [{"name": "Shop", "resources": ["endpoint:load-0"]}]}]
+        # In 0.3.0, a file with `peers` cannot declare resources.
+        applied = {key: config.pop(key) for key in ["defaults", "resources", "sources"]}
+        Path("resources.yaml").write_text(json.dumps(applied, indent=2))
+
+    def start(self) -> None:
+        cluster = self.cluster
+        cluster.binary = self.old
+        # No node is cut off here, and some requests must not be sent twice.
+        cluster.timeout = 60
+        cluster.start(self.company.config)
+        shutil.copy("bellwether.yaml", "n1/old.yaml")
+        # The health of this machine must not open an incident.
+        hosts = [f"host:{name}" for name in [*ADDRESSES, "retired", "ports"]]
+        window = {"resource_ids": hosts, "starts_at": state.in_hours(0), "ends_at": state.in_hours(2)}
+        cluster.request("/api/v1/infrastructure/maintenance/hosts", window, "PUT")
+        self.agents = [Agent(cluster, name, self.old.parent) for name in ADDRESSES]
+        for agent in self.agents:
+            agent.wait_until_caught_up()
+        cluster.cli("config", "apply", "resources.yaml")
+        for step in self.company.after_start:
+            step()
+        self.long = [self.drill.inject(LONG[0])]
+        self.drill.wait_for_messages(self.long)
+        cluster.cli("incidents", "ack", 1, "--for", "2h", "--comment", "investigating")
+        state.create_old(self.company, self.server, self.old.parent)
+        self.long += [self.drill.inject(name) for name in LONG[1:]]
+        self.drill.wait_for_messages(self.long)
+        self.snapshot = Snapshot(cluster, state.OF_0_3)
+        cluster.cli("backup", "create", "old-backups")
+
+    def restart(self, name: str, binary: Path) -> None:
+        log(f"{time.strftime('%T')} Restarting {name} with {binary}; {self.cluster.leader()} leads")
+        self.cluster.binaries[name] = binary
+        self.cluster.restart(name)
+
+        def is_balanced() -> bool:
+            status = self.cluster.json("cluster", "status")
+            leads = [node["leads"] + (node["node_id"] == status["meta"]["leader"]) for node in status["nodes"]]
+            return bool(max(leads) - min(leads) <= 1)
+
+        wait_until("the leaders to be balanced", is_balanced)
+
+    def phase(self, name: str) -> None:
+        """Ends the outages of the previous phase, and begins three, of which one also ends."""
+        binary = self.new if name.endswith("new") else self.old
+        nodes = [node for node in PORTS if self.cluster.binaries.get(node, self.old) == binary]
+        for attempt in range(8):
+            if (leader := self.cluster.leader()) not in nodes:
+                # Rebalancing usually gives `meta` to the node that has just restarted. Otherwise, the leader must go.
+                node = leader if attempt % 2 else nodes[0]
+                self.restart(node, self.cluster.binaries.get(node, self.old))
+        ending = self.open
+        during, *self.open = [self.drill.inject(f"{kind}-{name}") for kind in ["during", "since", "remote"]]
+        self.drill.wait_for_messages([during, *self.open])
+        self.repair([during, *ending])
+        if self.cluster.leader() not in nodes:
+            raise EstateError(f"{binary} was meant to lead `meta`, but {self.cluster.leader()} does")
+
+    def repair(self, outages: list[Outage]) -> None:
+        for outage in outages:
+            self.drill.repair(outage)
+        self.drill.wait_for_messages(outages)
+
+    def upgrade_nodes(self) -> None:
+        related = [self.drill.inject("cause")]
+        self.broken.add("dependent")
+        self.restart("n1", self.new)
+        self.phase("1-new")
+        self.verdicts.append(mixed.report_early_features(self.cluster, self.new))
+        self.restart("n1", self.old)
+        self.phase("0-old")
+        self.restart("n1", self.new)
+        self.phase("1-old")
+        self.restart("n2", self.new)
+        self.phase("2-new")
+        self.verdicts.append(mixed.report_clients(self.cluster, self.old, self.new))
+        self.phase("2-old")
+        # Version 0.3.0 does not page the dependent's team, so that page is due only now.
+        related.append(self.drill.inject("dependent"))
+        self.restart("n3", self.new)
+        self.cluster.binary = self.new
+        self.phase("3-new")
+        self.drill.wait_for_messages(related)
+        self.repair(self.open + related)
+
+    def upgrade_agents(self) -> None:
+        """Upgrades one agent while it is connected, and the other while its results are only in its spool."""
+        connected, isolated = self.agents
+        connected.restart(self.new.parent)
+        connected.wait_until_caught_up()
+        page = Page("network", isolated.name, "")
+        self.company.faults["uplink"] = Fault("An agent is cut off", page, isolated.uplink.cut, isolated.uplink.heal)
+        outage = self.drill.inject("uplink")
+        self.drill.wait_for_messages([outage])
+        time.sleep(max(0, outage.start + 1.5 * LATE_SECONDS - time.time()))
+        wait_until("the agent to spool results", isolated.spool_bytes)
+        print(f"Upgrading an agent with a spool of {isolated.spool_bytes()} bytes")
+        isolated.restart(self.new.parent)
+        self.repair([outage])
+        isolated.wait_until_caught_up()
+
+    def upgrade(self) -> None:
+        writer = Writer(self.cluster)
+        start = time.time()
+        self.upgrade_nodes()
+        self.upgrade_agents()
+        self.verdicts += [writer.report(), self.exporter.report(start, self.old), self.load.report()]
+        self.verdicts.append(self.snapshot.report("upgrade", CHANGES))
+        self.cluster.cli("incident", "get", 1, token=self.company.tokens["reader"])
+        self.cluster.cli("config", "status")
+        print(self.cluster.cli("event", "verify", *(f"{name}/events.jsonl" for name in PORTS)).strip())
+        if self.company.topic:
+            print(self.company.topic.verify())
+
+    def restore_new(self) -> None:
+        cluster = self.cluster
+        state.create_new(self.company, self.server)
+        snapshot = Snapshot(cluster, state.OF_0_3 | state.OF_0_4)
+        cluster.cli("backup", "create", "backups")
+        self.verdicts.append(records.report_files())
+        self.reject_downgrade()
+        restore.restore(cluster, "backups", self.new)
+        cluster.cli("backup", "create", "restored-backups", "--no-samples", node="n3")
+        self.verdicts.append(records.report("backups", "restored-backups"))
+        self.verdicts.append(snapshot.report("restore", restore.CHANGES))
+        restore.use(cluster, snapshot)
+        restore.wait_for_samples(cluster, ["own", "tills"], time.time())
+        cluster.cli("receiver", "test", "own")
+        state.sign_in(self.company)
+
+    def reject_downgrade(self) -> None:
+        for node in self.cluster.nodes.values():
+            node.kill()
+        self.cluster.binaries["n1"] = self.old
+        start = partial(system.run, *self.cluster.command("n1"), "run", "--config", "n1/old.yaml", timeout=20)
+        error = mixed.output(start)
+        self.verdicts.append(verdict("0.3.0 rejects upgraded data", [] if "has format 3" in error else [error]))
+
+    def restore_old(self) -> None:
+        """Goes back to 0.3.0 with its backup, and then restores that with the new version."""
+        self.cluster.write(self.company.config)
+        for step, binary in {"downgrade": self.old, "restore of a backup of 0.3.0": self.new}.items():
+            for agent in self.agents:
+                agent.restart(binary.parent)
+            restore.restore(self.cluster, "old-backups", binary)
+            self.verdicts.append(self.snapshot.report(step, CHANGES | restore.CHANGES))
+            restore.use(self.cluster, self.snapshot)
+
+
+def run(company: Company, old: Path, parts: list[str]) -> bool:
+    if not ISOLATED:
+        raise EstateError("run this as root, because the nodes and agents need network namespaces")
+    for part in parts:
+        PARTS[part](company)
+    test = Upgrade(company, old)
+    test.configure()
+    try:
+        test.start()
+        test.upgrade()
+        test.restore_new()
+        test.restore_old()
+        test.repair(test.long)
+        # A repeated message would follow after `group_interval`.
+        time.sleep(15)
+    finally:
+        test.verdicts.append(test.drill.report())
+    return all(test.verdicts)
