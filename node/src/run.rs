@@ -317,7 +317,8 @@ async fn serve(
         metrics.agents.clone(),
     );
     let configured = configuration.clone();
-    hub.follow_defaults(move || configured.latest().settings.defaults.clone());
+    // `latest` can lag on a node that has just joined, which would then revert the labels of all hosts.
+    hub.follow_defaults(move || configured.current().settings.defaults.clone());
     let context = ActionContext { client: Arc::clone(&client) };
     let actions = Actions::start(shards, pager, &hub, analyzer, context, configured_actions);
     let probing = Probing::start(wiring::local_node(&config, &client), shards, &hub, pager);

@@ -65,7 +65,8 @@ pub(crate) async fn follow(hub: Hub, read_defaults: ReadDefaults) {
         if !IDENTITY.contains(&hub.shards, "") {
             continue;
         }
-        let defaults = read_defaults();
+        let read = Arc::clone(&read_defaults);
+        let Ok(defaults) = tokio::task::spawn_blocking(move || read()).await else { continue };
         if applied
             .as_ref()
             .is_some_and(|(term, known)| *term == leadership.term && *known == defaults)
