@@ -3,11 +3,13 @@
 //! Invariant: downloads are public and not trusted. The command that comes with a token has the checksum of each file.
 
 use std::{
+    collections::BTreeMap,
     env,
     fs::File,
     io::{self, Read},
     path::PathBuf,
     sync::Arc,
+    time::SystemTime,
 };
 
 use aws_lc_rs::digest::{Context, SHA256};
@@ -19,6 +21,7 @@ use axum::{
 };
 use futures_util::TryStreamExt;
 use model::hexadecimal;
+use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 use tokio_util::codec::{BytesCodec, FramedRead};
 
@@ -69,6 +72,25 @@ fn sha256(mut content: impl Read) -> io::Result<String> {
     }
 }
 
+/// The agent has tens of megabytes, and a script may create a token for each of many hosts. So a file is read again
+/// only after an upgrade has replaced it.
+fn file_checksum(path: PathBuf) -> io::Result<String> {
+    /// A file's size and modification time.
+    type Version = (u64, SystemTime);
+    static KNOWN: Mutex<BTreeMap<PathBuf, (Version, String)>> = Mutex::new(BTreeMap::new());
+
+    let mut known = KNOWN.lock();
+    let file = File::open(&path)?;
+    let metadata = file.metadata()?;
+    let version = (metadata.len(), metadata.modified()?);
+    if let Some((_, checksum)) = known.get(&path).filter(|(read, _)| *read == version) {
+        return Ok(checksum.clone());
+    }
+    let checksum = sha256(file)?;
+    known.insert(path, (version, checksum.clone()));
+    Ok(checksum)
+}
+
 fn unreadable(error: impl std::fmt::Display) -> ApiError {
     ApiError::new(Kind::Internal, format!("cannot read this node's bellwether-agent: {error}"))
 }
@@ -82,7 +104,7 @@ fn build_command() -> io::Result<Option<String>> {
     let mut checksums = Vec::new();
     for machine in MACHINES {
         if let Some(path) = find_agent(machine) {
-            checksums.push(format!("{machine}={}", sha256(File::open(path)?)?));
+            checksums.push(format!("{machine}={}", file_checksum(path)?));
         }
     }
     if checksums.is_empty() {
@@ -122,4 +144,19 @@ async fn download(name: String, downloads: Arc<Semaphore>) -> Result<Response, A
         chunk.freeze()
     });
     Ok(([(CONTENT_TYPE, "application/octet-stream")], Body::from_stream(chunks)).into_response())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_replaced_agent_gets_a_new_checksum() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("agent");
+        for content in ["old", "newer"] {
+            std::fs::write(&path, content).unwrap();
+            assert_eq!(file_checksum(path.clone()).unwrap(), sha256(content.as_bytes()).unwrap());
+        }
+    }
 }
