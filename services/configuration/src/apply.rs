@@ -83,6 +83,11 @@ impl Change {
         (self.rollout.is_some() && !self.options.dry_run).then_some(&self.digests)
     }
 
+    pub(crate) fn removes_anything(&self) -> bool {
+        self.view.removed.count() > 0
+            || self.view.objects.iter().any(|line| line.starts_with("removed "))
+    }
+
     pub(crate) fn warn(&mut self, warning: &str) {
         self.view.warnings.push(warning.to_owned());
     }
@@ -305,7 +310,7 @@ impl Configuration {
             unchanged: difference.unchanged,
             skipped: rollout.version.conflicts.iter().cloned().collect(),
             objects: after.changed_objects(&before),
-            adopted: [rollout.adopted.clone(), after.taken_from(&before, &dashboards)].concat(),
+            adopted: rollout.record_adoption(after.taken_from(&before, &dashboards)),
             nodes,
             warnings,
         };

@@ -304,17 +304,19 @@ impl Configuration {
             return Ok(None);
         }
         let specs = retries_conflicts.then(|| self.decode_resources(&next)).transpose()?;
-        let rollout = self.plan((number, present), next, specs)?;
+        let mut rollout = self.plan((number, present), next, specs)?;
+        let trial = Trial {
+            files: has_won[1].then(|| own.settings.document.clone()),
+            applied: rollout.version.applied.is_none().then(|| json!({})),
+            ..Trial::default()
+        };
+        let before = self.current();
+        let after = self.tried(&before, &trial);
+        rollout.record_adoption(after.taken_from(&before, &self.api_dashboards()));
         if !own.policy.allow_removals {
             let remedy = "set `reload.allow_removals` to true";
             rollout.difference.check_removals(remedy)?;
-            let trial = Trial {
-                files: has_won[1].then(|| own.settings.document.clone()),
-                applied: rollout.version.applied.is_none().then(|| json!({})),
-                ..Trial::default()
-            };
-            let before = self.current();
-            self.tried(&before, &trial).check_removals(&before, remedy)?;
+            after.check_removals(&before, remedy)?;
         }
         Ok((!is_same
             || rollout.version.conflicts != present.conflicts

@@ -19,6 +19,8 @@ use crate::{
 };
 
 const KEYS_STAY: &str = "keys that are written in the nodes' files keep their present values, because no version stores them";
+const DELETES_ADOPTED: &str = "the configuration has adopted things from the API since that version, and a rollback \
+    deletes them instead of returning them to the API";
 
 /// The parts of a version that a rollback restores.
 struct Restored {
@@ -62,6 +64,8 @@ impl Configuration {
         options.file = Author::of(&stored.file, stored.applied_by.as_ref()).file;
         // Naming the version is consent to its choice of layers.
         options.replace_file = true;
+        let undoes_adoption = Some(stored.version) <= present.before_adoption;
+        let is_guarded = !options.allow_removals && !options.dry_run;
         let key = self.encryption_key(&survey)?;
         let restore = move |this: &Self| {
             let restored =
@@ -73,6 +77,15 @@ impl Configuration {
             self.check_change(&present, restored.rollout, restored.trial, survey, options).await?;
         if restored.has_other_keys {
             change.warn(KEYS_STAY);
+        }
+        if undoes_adoption && change.removes_anything() {
+            if is_guarded {
+                return Err(Error::Conflict(format!(
+                    "{DELETES_ADOPTED}; nothing was changed. Preview it with `--dry-run`, or retry with \
+                     `allow_removals=true` (`--allow-removals`)"
+                )));
+            }
+            change.warn(DELETES_ADOPTED);
         }
         Ok(change)
     }

@@ -35,6 +35,17 @@ pub(crate) struct Rollout {
     pub(crate) adopted: Vec<String>,
 }
 
+impl Rollout {
+    /// Records in the version whether it adopts resources or `objects`, and returns the names of both.
+    pub(crate) fn record_adoption(&mut self, objects: Vec<String>) -> Vec<String> {
+        let adopted = [self.adopted.clone(), objects].concat();
+        if !adopted.is_empty() {
+            self.version.before_adoption = Some(self.replaces);
+        }
+        adopted
+    }
+}
+
 /// A version in the form that `meta` stores.
 struct Encoded {
     digest: String,

@@ -30,6 +30,8 @@ pub(crate) struct Version {
     pub(crate) applied: Option<AppliedLayer>,
     /// The declared ids that another owner had when the version was made.
     pub(crate) conflicts: Vec<ResourceId>,
+    /// The version that preceded the last adoption from the API. It lacks what was adopted, although that existed.
+    pub(crate) before_adoption: Option<u64>,
 }
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -152,6 +154,7 @@ impl Default for Version {
             files: FileLayer::default(),
             applied: None,
             conflicts: Vec::new(),
+            before_adoption: None,
         }
     }
 }

@@ -8,8 +8,8 @@ use serde_json::{Value, json};
 
 use super::{
     WAIT, config, delete, expect_status, firing_group, get, heartbeat, is_notified, items, merged,
-    notifications, ping_path, put, reconfigure, reload, schedule, scrape_job, start_mock, store,
-    webhook,
+    notifications, ping_path, put, reconfigure, reload, schedule, scrape_job, send, start_mock,
+    store, webhook,
 };
 
 const KEY: &str = "key-of-the-test";
@@ -132,7 +132,8 @@ async fn a_route_in_a_file_and_a_schedule_name_receivers_from_the_api() -> Resul
 #[tokio::test(flavor = "multi_thread")]
 async fn adopting_an_export_keeps_the_ping_url_the_events_and_a_working_receiver() -> Result<()> {
     let mock = start_mock()?;
-    let mut node = Node::start(&config(&json!({}))).await?;
+    let declared: Vec<_> = (0..20).map(|number| heartbeat(&format!("job-{number}"))).collect();
+    let mut node = Node::start(&config(&json!({"resources": declared}))).await?;
     let client = node.client();
     let hook = format!("/hooks/{KEY}");
     let resource = "infrastructure/resources/service:backup";
@@ -168,6 +169,10 @@ async fn adopting_an_export_keeps_the_ping_url_the_events_and_a_working_receiver
     ensure!(receiver["declared_in"].to_string().contains("export.yaml"), "{receiver}");
     store(&client, "rule-groups/adopted", &firing_group("AfterAdoption")).await?;
     is_notified(&mock, &hook, "AfterAdoption").await?;
+
+    let rollback = send(&client, Method::POST, "/api/v1/config/rollback", None).await?;
+    ensure!(rollback.status == 409, "{}", rollback.json());
+    ensure!(rollback.json().to_string().contains("has adopted"), "{}", rollback.json());
 
     // The receiver's URL must have become a stored secret, and not only remain in memory.
     node.stop().await?;
