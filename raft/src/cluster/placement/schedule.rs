@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::{
-    Action, Blocked, Plan, Standing, Step,
+    Action, Blocked, META, Plan, Standing, Step,
     cluster::Cluster,
     leaders::{LeaderCounts, MovableLeader},
     step::{GroupMove, Next},
@@ -134,6 +134,10 @@ impl<'a> Schedule<'a> {
         let mut absences = members.filter_map(|node| node.down_for);
         if policy.overloaded && absences.any(|away| away < policy.replace_after) {
             return;
+        }
+        // The leader of `meta` alerts from its own replicas, which a node that has just joined does not have yet.
+        if self.moves < policy.max_concurrent_moves {
+            self.seats.retain(|movable_leader| movable_leader.group != META);
         }
         while self.transfers > 0
             && let Some(next) = self.leads.transfer(&self.seats)

@@ -46,6 +46,13 @@ fn uneven_leaders_move_two_at_a_time() {
 }
 
 #[test]
+fn the_leader_of_meta_stays_until_new_nodes_have_their_replicas() {
+    let with_shard = |voters| nodes(&["", "", ""]).group(&[1, 2, 3], &[]).group(voters, &[]).plan();
+    assert!(with_shard(&[1]).starts_with("shard 0: "));
+    assert!(with_shard(&[1, 2, 3]).starts_with("meta: transfer to 2"));
+}
+
+#[test]
 fn an_overloaded_cluster_does_not_rebalance_leaders_while_a_node_is_away() {
     let view = (0..6).fold(nodes(&["", "", ""]), |view, _| view.group(&[1, 2, 3], &[]));
     let overloaded = Policy { overloaded: true, ..Policy::default() };
