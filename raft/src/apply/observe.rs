@@ -121,7 +121,14 @@ fn missed(
     end_slot(context, &mut resource, slot, SlotResult::Missed(reason))?;
     if context.rules() >= 2 {
         resource.state.missed = Some(reason);
-        resource.state.health.set_unchecked_reason(&explain_miss(&resource, reason));
+        // Sources report `Takeover` during their first listing, even on a standalone node.
+        let is_listing = reason == Miss::Takeover && resource.id().as_str().starts_with("source:");
+        let explanation = if is_listing && context.rules() >= 8 {
+            "the source is starting".to_owned()
+        } else {
+            explain_miss(&resource, reason)
+        };
+        resource.state.health.set_unchecked_reason(&explanation);
     }
     context.update(resource);
     Ok(())

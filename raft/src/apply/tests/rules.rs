@@ -84,6 +84,15 @@ fn a_host_check_for_an_absent_node_names_the_node() {
 }
 
 #[test]
+fn the_first_listing_of_a_source_is_not_described_as_a_failover() {
+    let mut log = with_current_rules();
+    log.declare("source:a");
+    log.at(1_000).report("source:a", ReportBody::Missed { reason: Miss::Takeover });
+    let reason = log.resource("source:a").state.health.reason();
+    assert_eq!(reason, "not checked yet: the source is starting");
+}
+
+#[test]
 fn two_checks_a_moment_apart_are_one_failure() {
     let mut log = with_current_rules();
     log.declare("a");
