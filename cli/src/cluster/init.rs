@@ -8,7 +8,7 @@ use reqwest::StatusCode;
 use serde_json::json;
 use tokio::time::sleep;
 
-use super::CLUSTER;
+use super::{CLUSTER, fetch_cluster};
 use crate::{
     client::{Client, Query},
     error::{CliError, Verdict},
@@ -44,6 +44,9 @@ pub(super) async fn run(
         let token = first_token(name, client).await?;
         json["token"] = json!(token);
         admin = Some((name.as_str(), token));
+    } else if let Err(error) = once_started(|| fetch_cluster(client)).await {
+        // The cluster exists, so a script must not repeat the command.
+        note(&format!("warning: the node does not serve requests yet: {error}"));
     }
     output.show(&json, |_| vec![created.name.clone()], |_| format_result(&created, admin))?;
     note("the other nodes will join automatically; see `bellwether cluster status`");
@@ -63,12 +66,25 @@ fn format_result(created: &BootstrappedCluster, admin: Option<(&str, String)>) -
     text
 }
 
-/// Creates the admin token, retrying until the node has finished starting.
 async fn first_token(name: &str, client: &Client) -> Result<String, CliError> {
-    let (began, body) = (Instant::now(), json!({"name": name, "role": "admin"}));
+    let body = json!({"name": name, "role": "admin"});
+    let made = once_started(|| client.create(&TOKENS, &body)).await.map_err(|error| {
+        CliError::Failed(format!(
+            "the cluster was created, but the token was not: {error}\ncreate it with `bellwether token create --role admin NAME`"
+        ))
+    })?;
+    Ok(decode::<TokenView>(&made.body)?.token.unwrap_or_default())
+}
+
+/// Retries a request until the node has finished starting.
+async fn once_started<T, F>(request: impl Fn() -> F) -> Result<T, CliError>
+where
+    F: Future<Output = Result<T, CliError>>,
+{
+    let began = Instant::now();
     loop {
-        let error = match client.create(&TOKENS, &body).await {
-            Ok(made) => return Ok(decode::<TokenView>(&made.body)?.token.unwrap_or_default()),
+        let error = match request().await {
+            Ok(response) => return Ok(response),
             Err(error) => error,
         };
         let is_early = match &error {
@@ -76,9 +92,7 @@ async fn first_token(name: &str, client: &Client) -> Result<String, CliError> {
             other => matches!(other, CliError::Unreachable(_)),
         };
         if !is_early || began.elapsed() > STARTUP_TIMEOUT {
-            return Err(CliError::Failed(format!(
-                "the cluster was created, but the token was not: {error}\ncreate it with `bellwether token create --role admin NAME`"
-            )));
+            return Err(error);
         }
         sleep(POLL_INTERVAL).await;
     }

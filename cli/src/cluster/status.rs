@@ -2,9 +2,12 @@
 
 use std::time::Duration;
 
-use api_types::cluster::{ClusterNodeView, ClusterView};
+use api_types::{
+    alertmanager::AlertView,
+    cluster::{ClusterNodeView, ClusterView},
+};
 use model::NodeId;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use super::fetch_cluster;
 use crate::{
@@ -12,21 +15,24 @@ use crate::{
     error::{CliError, Verdict},
     output::{Output, note},
     quantity::size,
-    rows::{dash, names, or_dash},
+    rows::{dash, decode, names, or_dash},
     table::TableView,
     text::{grouped, now},
 };
 
 /// The polling interval of `--watch`.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// The status is needed most when the node that has the alerts does not respond.
+const ALERTS_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Prints the status once.
 pub(super) async fn show(client: &Client, output: &Output) -> Result<Verdict, CliError> {
     let (cluster, json) = fetch_cluster(client).await?;
+    let links = format_broken_links(client).await;
     output.show(
         &json,
         |_| names(&cluster.nodes, |node| &node.name),
-        |output| format_status(&cluster, output),
+        |output| format_status(&cluster, output) + &links,
     )?;
     Ok(if is_healthy(&cluster) { Verdict::Good } else { Verdict::Bad })
 }
@@ -37,7 +43,7 @@ pub(super) async fn watch(client: &Client, output: &Output) -> Result<Verdict, C
     loop {
         match fetch_cluster(client).await {
             Ok((cluster, json)) => {
-                let seen = format_status(&cluster, output);
+                let seen = format_status(&cluster, output) + &format_broken_links(client).await;
                 if seen != displayed {
                     note(&format!("\n{}", now()));
                     output.show_one(&json, &cluster.name, |_| seen.clone())?;
@@ -55,6 +61,23 @@ pub(super) async fn watch(client: &Client, output: &Output) -> Result<Verdict, C
         }
         sleep(POLL_INTERVAL).await;
     }
+}
+
+/// Relaying keeps both ends of a broken link reachable, so only its alert reveals it.
+async fn format_broken_links(client: &Client) -> String {
+    let filter = vec![("filter", "alertname=BellwetherLinkDown".to_owned())];
+    let fetch = async {
+        let response = client.get(&["api", "v2", "alerts"], &[], &filter).await?;
+        decode::<Vec<AlertView>>(&response.body)
+    };
+    let Ok(Ok(alerts)) = timeout(ALERTS_TIMEOUT, fetch).await else {
+        return "\nThe state of the links between nodes is unknown.\n".to_owned();
+    };
+    let mut warnings = String::new();
+    for summary in alerts.iter().filter_map(|alert| alert.annotations.get("summary")) {
+        warnings += &format!("\nWarning: {}\n", dash(summary));
+    }
+    warnings
 }
 
 /// Returns true if every node is reachable and every group has a leader.

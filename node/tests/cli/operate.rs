@@ -117,3 +117,16 @@ fn status_and_a_test_message_say_why_alerts_reach_no_one() {
     let run = server.run(&["notify", "test", "ops"]);
     assert!(run.code == 0 && run.stderr.contains("no route leads to ops"), "{run:?}");
 }
+
+#[test]
+fn cluster_status_shows_a_broken_link_or_that_it_cannot_tell() {
+    let cluster = json!({"name": "home", "nodes": [], "meta": {"leader": 1}, "shards": []});
+    let cluster = || ("/api/v1/cluster".to_owned(), Canned::json(&cluster));
+    let alerts = json!([{"annotations": {"summary": "the link between a and b is down"}}]);
+    let node = Server::start(vec![cluster(), ("/api/v2/alerts".to_owned(), Canned::json(&alerts))]);
+    let run = node.run(&["cluster", "status"]);
+    assert!(run.stdout.contains("Warning: the link between a and b is down"), "{run:?}");
+
+    let run = Server::start(vec![cluster()]).run(&["cluster", "status"]);
+    assert!(run.stdout.contains("links between nodes is unknown"), "{run:?}");
+}

@@ -4,8 +4,9 @@ import { usePermissions } from "../../api/session";
 import { type Health, total, zeroCounts } from "../../api/types";
 import { useQuery } from "../../api/useQuery";
 import { count, formatValue, number } from "../../base/format";
+import { buildUrl } from "../../base/url";
 import { HealthIcon, ResourceLink, UnhealthyCounts } from "../../components/health";
-import { Card, Heading, Hint, QueryView, Table } from "../../components/layout";
+import { Card, Heading, Hint, QueryView, Table, Warning } from "../../components/layout";
 import { Restricted } from "../../components/Restricted";
 import { ApiUsage } from "./ApiUsage";
 import { CheckCoverage } from "./CheckCoverage";
@@ -17,6 +18,15 @@ function HealthName({ health, name }: { health: Health; name: string }) {
       {name}
     </span>
   );
+}
+
+/** Relaying keeps both ends of a broken link reachable, so only its alert reveals it. */
+function BrokenLinks() {
+  const path = buildUrl("/api/v2/alerts", { filter: "alertname=BellwetherLinkDown" });
+  const alerts = useQuery<{ fingerprint: string; annotations: { summary?: string } }[]>(path, 10);
+  return alerts.data?.map(({ fingerprint, annotations }) => (
+    <Warning key={fingerprint}>Warning: {annotations.summary}</Warning>
+  ));
 }
 
 function Nodes({ members: { nodes, node_id: own, meta, shards, moves } }: { members: Members }) {
@@ -38,6 +48,7 @@ function Nodes({ members: { nodes, node_id: own, meta, shards, moves } }: { memb
   return (
     <>
       <Card title="Nodes">
+        <BrokenLinks />
         <Table
           rows={nodes}
           id={({ node_id }) => node_id}
