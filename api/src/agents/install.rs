@@ -110,10 +110,11 @@ fn build_command() -> io::Result<Option<String>> {
     if checksums.is_empty() {
         return Ok(None);
     }
-    // `$2` is the URL. With `-k`, a private CA is no obstacle.
+    // `$2` is the URL, and `$x` the value of `--proxy`. With `-k`, a private CA is no obstacle.
     let steps = [
         r#"f=$(mktemp); trap "rm $f" 0"#.to_owned(),
-        format!(r#"curl -fsSkgo "$f" "${{2%/}}/api/v1/agent-files/{SCRIPT_NAME}""#),
+        r#"x=$(echo "$*" | sed -n "s/.* --proxy[ =]\([^ ]*\).*/\1/p")"#.to_owned(),
+        format!(r#"curl -fsSkgo "$f" ${{x:+-x "$x"}} "${{2%/}}/api/v1/agent-files/{SCRIPT_NAME}""#),
         format!(r#"echo "{} *$f" | sha256sum -c"#, sha256(SCRIPT.as_bytes())?),
         format!(r#"sh "$f" {} "$@""#, checksums.join(",")),
     ];

@@ -11,6 +11,7 @@ config=/etc/$package/agent.yaml
 # Only for hosts without systemd.
 log_file=/var/log/$package.log
 pid_file=/run/$package.pid
+journal_override=/run/systemd/system/$package.service.d/zz-installer.conf
 # Two of the agent's attempts to connect, which time out after 30 s.
 timeout_seconds=60
 
@@ -42,21 +43,46 @@ read_arguments() {
 
 has_checksum() { [ -f "$1" ] && [ "$(sha256sum <"$1")" = "$2  -" ]; }
 
+# Prints the proxy of the environment, unless the server is reachable without it.
+needed_proxy() {
+    case $servers in
+        https:*) proxy=${https_proxy:-${HTTPS_PROXY:-}} ;;
+        *) proxy=${http_proxy:-} ;;
+    esac
+    proxy=${proxy:-${all_proxy:-${ALL_PROXY:-}}}
+    [ -z "$proxy" ] || fetch "${servers%%,*}" install.sh --noproxy '*' --max-time 5 >/dev/null 2>&1 || echo "$proxy"
+}
+
 # The checksum authenticates the file, so the host need not trust the node's certificate.
+fetch() {
+    url=$1/api/v1/agent-files/$2
+    shift 2
+    curl --fail --silent --show-error --insecure --globoff --compressed --speed-time "$timeout_seconds" \
+        ${BELLWETHER_AGENT_PROXY:+--proxy "$BELLWETHER_AGENT_PROXY"} "$@" "$url"
+}
+
+# During an upgrade, the nodes behind a load balancer have different agents, so each server gets several attempts.
+fetch_agent() {
+    remaining=$servers,$servers,$servers,
+    while [ -n "$remaining" ]; do
+        server=${remaining%%,*}
+        remaining=${remaining#*,}
+        echo "Downloading the agent from $server"
+        fetch "$server" "$machine" --retry 4 --connect-timeout 10 --output "$local_binary.new" || continue
+        ! has_checksum "$local_binary.new" "$checksum" || return 0
+        echo "The download has the wrong checksum; if the node has been upgraded, create a new command." >&2
+    done
+    fail "cannot download the agent"
+}
+
 download() {
     machine=$(uname -m)
     checksum=$(echo "$checksums" | tr , '\n' | sed -n "s/^$machine=//p")
     [ -n "$checksum" ] ||
         fail "the node has no agent for $machine; install the agent's package, and run this command again"
     ! has_checksum "$local_binary" "$checksum" || return 0
-    url=${servers%%,*}/api/v1/agent-files/$machine
-    echo "Downloading $url"
     mkdir -p "${local_binary%/*}"
-    curl --fail --silent --show-error --insecure --globoff --compressed --retry 6 --speed-time "$timeout_seconds" \
-        ${BELLWETHER_AGENT_PROXY:+--proxy "$BELLWETHER_AGENT_PROXY"} --output "$local_binary.new" "$url" ||
-        fail "cannot download $url"
-    has_checksum "$local_binary.new" "$checksum" ||
-        fail "the download has the wrong checksum; if the node has been upgraded, create a new command"
+    fetch_agent
     chmod 0755 "$local_binary.new"
     "$local_binary.new" --version || fail "the node's agent does not run on this system; use the agent's image"
     if [ -e "$local_binary" ]; then ln -f "$local_binary" "$local_binary.old"; fi
@@ -88,6 +114,13 @@ if has_systemd; then
         systemctl reset-failed "$package" 2>/dev/null || true
         started=$(date +%s.%6N)
         systemctl start "$package"
+    }
+    # The result is read from the journal, so a log that the administrator has redirected goes there meanwhile.
+    capture_log() {
+        systemctl daemon-reload
+        systemctl cat "$package" 2>/dev/null | grep -q '^ *Standard\(Output\|Error\)' || return 0
+        mkdir -p "${journal_override%/*}"
+        printf '[Service]\nStandardOutput=journal\nStandardError=journal\n' >"$journal_override"
     }
     stop_agent() { systemctl stop "$package" 2>/dev/null || true; }
     is_running() { systemctl --quiet is-active "$package"; }
@@ -128,18 +161,24 @@ enrol() {
     if [ -f "$data/identity.json" ]; then cp -a "$data/identity.json" "$backup/"; fi
     # An agent that was started by hand has left files of root.
     if [ -d "$data" ]; then chown -RP "$package:$package" "$data"; fi
+    if has_systemd; then capture_log; fi
     if ! { start_agent && wait_for_connection; }; then
         print_log | tail | grep . >&2 || echo "The agent's log, from which this command reads the result, is empty." >&2
         fail "the enrolment has failed; correct the problem above, and run the command again"
     fi
     trap clean_up EXIT
     print_log | grep -q 'enrolled as' || echo "This host was already enrolled, so the token's labels were not applied."
+    if [ -e "$journal_override" ]; then
+        rm "$journal_override"
+        stop_agent
+        start_agent
+    fi
 }
 
 # A first attempt retains its identity, because the cluster may have accepted it without a response.
 roll_back() {
     stop_agent
-    rm "$environment"
+    rm -f "$environment" "$journal_override"
     [ -e "$backup/environment" ] || return 0
     if [ -e "$local_binary.old" ]; then mv "$local_binary.old" "$local_binary"; fi
     cp -p "$backup/environment" "$environment"
@@ -152,6 +191,11 @@ clean_up() { rm -rf "$backup" "$local_binary.new" "$local_binary.old"; }
 
 read_arguments "$@"
 [ "$(uname -s)" = Linux ] || fail "the agent runs only on Linux"
+# Neither sudo nor the service inherits the environment.
+if [ -z "${BELLWETHER_AGENT_PROXY+set}" ] && proxy=$(needed_proxy) && [ -n "$proxy" ]; then
+    set -- "$@" --proxy "$proxy"
+    read_arguments "$@"
+fi
 if [ "$(id -u)" != 0 ]; then
     command -v sudo >/dev/null || fail "run this command as root"
     exec sudo sh "$0" "$@"

@@ -27,6 +27,15 @@ async fn integration_full_install_command_verifies_the_files_of_the_node() -> Re
     assert!(!genuine.status.success());
     assert!(String::from_utf8(genuine.stderr)?.contains("unknown option --unknown"));
 
+    // The node itself can act as the proxy, because it accepts absolute URLs.
+    let unreachable = command.replace(&url(&node), "http://127.0.0.1:1");
+    for separator in [' ', '='] {
+        let proxy = url(&node);
+        let proxied =
+            shell(&format!("unset no_proxy NO_PROXY; {unreachable} --proxy{separator}{proxy}"))?;
+        assert!(String::from_utf8(proxied.stderr)?.contains("unknown option --unknown"));
+    }
+
     let substituted = shell(&command.replace("/api/v1/agent-files/install.sh", "/livez"))?;
     let errors = String::from_utf8(substituted.stderr)?;
     assert!(!substituted.status.success());
