@@ -121,9 +121,9 @@ fn status_and_a_test_message_say_why_alerts_reach_no_one() {
 #[test]
 fn cluster_status_shows_a_broken_link_or_that_it_cannot_tell() {
     let cluster = json!({"name": "home", "nodes": [], "meta": {"leader": 1}, "shards": []});
-    let cluster = || ("/api/v1/cluster".to_owned(), Canned::json(&cluster));
+    let cluster = || route("/api/v1/cluster", &cluster);
     let alerts = json!([{"annotations": {"summary": "the link between a and b is down"}}]);
-    let node = Server::start(vec![cluster(), ("/api/v2/alerts".to_owned(), Canned::json(&alerts))]);
+    let node = Server::start(vec![cluster(), route("/api/v2/alerts", &alerts)]);
     let run = node.run(&["cluster", "status"]);
     assert!(run.stdout.contains("Warning: the link between a and b is down"), "{run:?}");
 
