@@ -29,6 +29,8 @@ use runs::Runs;
 const STATE_VALIDITY: Millis = Millis::from_secs(90);
 /// Time beyond a check's timeout in which its result may still be proposed.
 const REPORT_DELAY: Millis = Millis::from_secs(2);
+/// Earlier rules take a result that a later one has overtaken for a repeat.
+const OVERTAKEN_RULES: u32 = 8;
 
 pub(super) fn apply(context: &mut Context<'_>, backfill: &Backfill) -> io::Result<Reply> {
     if context.rules() < AGENT_RULES {
@@ -128,8 +130,14 @@ fn fill_slots(
         }
         done += 1;
         let Some(slot) = slot else { continue };
-        let place = Some((epoch.number, slot));
-        let Some(chain) = chains.extend(context, row, &marks, result, place) else { continue };
+        // A current result can overtake the end of the backlog, and its chain then covers slots that it lacks.
+        let was_overtaken = context.rules() >= OVERTAKEN_RULES
+            && runs.find_missed(slot).is_some()
+            && chain::has_certain_slot(&epoch, *time);
+        if chains.covers(result.at) && !was_overtaken {
+            continue;
+        }
+        let chain = chains.extend(context, row, &marks, result, Some((epoch.number, slot)));
         let ended = if result.outcome.is_passed() { SlotResult::Ok } else { SlotResult::Failed };
         if runs.fill(slot, ended) {
             let due = |slot| to_wall(context, epoch.due(slot));
@@ -158,7 +166,10 @@ fn fill_states(
     let period = part[0].at..part[part.len() - 1].at.plus(STATE_VALIDITY);
     let mut marks = Marks::load(context, row, period)?;
     for result in part {
-        let Some(chain) = chains.extend(context, row, &marks, result, None) else { continue };
+        if chains.covers(result.at) {
+            continue;
+        }
+        let chain = chains.extend(context, row, &marks, result, None);
         if marks.replace_unknown(chain, result.at..result.at.plus(STATE_VALIDITY)) {
             journal::record_late(context, row, result);
         }

@@ -81,7 +81,7 @@ impl Chains {
     /// is never plausible: the result may already count in its own.
     pub(super) fn slot_of(&self, epoch: &Epoch, time: ShardTime, at: WallTime) -> Option<u64> {
         let half = Millis(epoch.interval.0 / 2);
-        let early = Millis(epoch.interval.0 / 8).min(MAX_EARLY);
+        let early = max_early(epoch);
         let previous = self.predecessor(at, epoch.interval.times(MAX_GAP));
         let previous = previous.map(|index| &self.chains[index]);
         let next = previous.filter(|chain| at.since(chain.last) >= half).and_then(|chain| {
@@ -99,7 +99,12 @@ impl Chains {
         (at.since(nearest.last) <= max_gap).then_some(index)
     }
 
-    /// Adds a result to its chain and evaluates it. Returns `None` for a repeat.
+    /// Returns true if a chain has results both until and since a time, so that one of that time seems to be a repeat.
+    pub(super) fn covers(&self, at: WallTime) -> bool {
+        self.chains.iter().any(|chain| (chain.first..=chain.last).contains(&at))
+    }
+
+    /// Adds a result to its chain and evaluates it.
     pub(super) fn extend(
         &mut self,
         context: &Context<'_>,
@@ -107,11 +112,8 @@ impl Chains {
         marks: &Marks,
         result: &LateResult,
         place: Option<(u32, u64)>,
-    ) -> Option<&mut Chain> {
+    ) -> &mut Chain {
         let at = result.at;
-        if self.chains.iter().any(|chain| (chain.first..=chain.last).contains(&at)) {
-            return None;
-        }
         let input =
             Input::Observed(result.outcome.clone().sanitized(), result.metrics.clone().sanitized());
         let max_gap = place.map_or(STATE_VALIDITY, |_| row.spec.interval.times(MAX_GAP));
@@ -126,8 +128,17 @@ impl Chains {
             self.chains.remove(0);
         }
         self.chains.push(Chain { last: at, place, ..chain });
-        self.chains.last_mut()
+        self.chains.last_mut().expect("a chain was just added")
     }
+}
+
+fn max_early(epoch: &Epoch) -> Millis {
+    Millis(epoch.interval.0 / 8).min(MAX_EARLY)
+}
+
+/// Returns true if [`Chains::slot_of`] gives a time the same slot, whichever result precedes it.
+pub(super) fn has_certain_slot(epoch: &Epoch, time: ShardTime) -> bool {
+    epoch.current(time) == epoch.current(time.plus(max_early(epoch).times(2)))
 }
 
 /// Returns the health before the first result of a chain. After HEALTHY, a problem must last as long as the policy

@@ -35,11 +35,16 @@ impl Runs {
         Ok(Self { stored, runs, has_open: open.is_some() })
     }
 
-    /// Gives a missed slot a result. Returns false if the slot was not missed.
-    pub(super) fn fill(&mut self, slot: u64, ended: SlotResult) -> bool {
+    /// Returns the run of a missed slot, and its index.
+    pub(super) fn find_missed(&self, slot: u64) -> Option<(usize, Run)> {
         let index = self.runs.partition_point(|run| run.to <= slot);
         let is_missed = |run: &Run| run.from <= slot && matches!(run.ended, SlotResult::Missed(_));
-        let Some(run) = self.runs.get(index).copied().filter(is_missed) else { return false };
+        Some((index, self.runs.get(index).copied().filter(is_missed)?))
+    }
+
+    /// Gives a missed slot a result. Returns false if the slot was not missed.
+    pub(super) fn fill(&mut self, slot: u64, ended: SlotResult) -> bool {
+        let Some((index, run)) = self.find_missed(slot) else { return false };
         let parts = [
             Run { to: slot, ..run },
             Run { from: slot, to: slot + 1, ended, ..run },

@@ -145,6 +145,21 @@ fn late_results_fill_slots_uptime_and_history_but_not_health_or_events() {
 }
 
 #[test]
+fn results_that_a_later_one_has_overtaken_count_once() {
+    let mut site = Site::new(1);
+    site.live("..-----..");
+    site.backfill(&site.results(2, ".."));
+    site.backfill(&site.results(6, "."));
+    for _ in 0..2 {
+        site.backfill(&site.results(4, "xx"));
+        assert_eq!(site.slots(), "....xx...");
+        assert_eq!(site.journaled().len(), 5);
+        let expected = [(site.due(1), Healthy), (site.due(4), Critical), (site.due(6), Healthy)];
+        assert_eq!(site.uptime("a", site.due(1)), expected);
+    }
+}
+
+#[test]
 fn a_known_status_resumes_after_the_late_results() {
     let mut site = Site::new(1);
     site.live("..--..");
