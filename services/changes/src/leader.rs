@@ -96,6 +96,8 @@ impl Leader {
         if Instant::now() < self.inventory_due {
             return Ok(());
         }
+        // A node that has just joined or returned would count only some of the resources.
+        self.shards.caught_up().await?;
         self.inventory_due = Instant::now() + self.began.elapsed().min(MAX_INVENTORY_INTERVAL);
         let shards = self.shards.clone();
         let writes = spawn_blocking(move || inventory::updates(&shards, shards.now())).await?;
