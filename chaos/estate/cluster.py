@@ -158,11 +158,13 @@ class Cluster:
 
     def leader(self) -> str:
         """Returns the node that leads `meta`, and so sends the notifications."""
-        status = self.json("cluster", "status")
-        for node in status["nodes"]:
-            if node["node_id"] == status["meta"]["leader"]:
-                return str(node["name"])
-        raise EstateError("`meta` has no leader")
+
+        def find() -> str:
+            status = self.json("cluster", "status")
+            names: dict[int, str] = {node["node_id"]: node["name"] for node in status["nodes"]}
+            return names.get(status["meta"]["leader"], "")
+
+        return wait_until("a leader of `meta`", find, 30)
 
     def restart(self, name: str) -> None:
         self.cli("cluster", "wait-to-restart", name)

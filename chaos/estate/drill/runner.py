@@ -100,10 +100,6 @@ class Drill:
         with self.step("detection"):
             wait_until("an alert", lambda: not subjects or has_fired(), PAGE_TIMEOUT)
 
-    def find_leader(self) -> str:
-        self.leader = self.company.cluster.leader()
-        return self.leader
-
     def disrupt(self, plan: Round, meanwhile: Callable[[], list[Outage]]) -> list[Outage]:
         """Applies the fault of the monitor. `meanwhile` injects or repairs outages, and returns them."""
         fault = FAULTS[plan.fault]
@@ -132,7 +128,7 @@ class Drill:
         announce(f"Round {len(self.rounds)}: {plan}")
         # Asking later would delay the fault past its moment.
         with self.step("finding the leader"):
-            wait_until("a leader", self.find_leader, 30)
+            self.leader = self.company.cluster.leader()
         moment = plan.moment if plan.fault else None
 
         def inject() -> list[Outage]:

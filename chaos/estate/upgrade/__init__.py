@@ -4,6 +4,7 @@ import json
 import os
 import shutil
 import time
+from collections.abc import Sequence
 from functools import partial
 from pathlib import Path
 
@@ -24,6 +25,8 @@ CHECKS = 100
 CHECKS_PER_AGENT = 10
 # The minimum of `history.late`. A spool must also deliver older samples.
 LATE_SECONDS = 60
+# An incident is archived 15 minutes after its end, and the backup must have one.
+ARCHIVE_SECONDS = 17 * 60
 # These last from before the upgrade until after the last restore.
 LONG = ["acknowledged", "ignored", "payments", "silenced", "planned"]
 # Named after the number of upgraded nodes, and the version that leads `meta` and so sends the notifications.
@@ -114,29 +117,45 @@ class Upgrade:
         log(f"{time.strftime('%T')} Restarting {name} with {binary}; {self.cluster.leader()} leads")
         self.cluster.binaries[name] = binary
         self.cluster.restart(name)
+        self.wait_until_balanced()
 
+    def wait_until_balanced(self, drained: Sequence[str] = ()) -> None:
         def is_balanced() -> bool:
             status = self.cluster.json("cluster", "status")
-            leads = [node["leads"] + (node["node_id"] == status["meta"]["leader"]) for node in status["nodes"]]
-            return bool(max(leads) - min(leads) <= 1)
+            leaders = [group["leader"] for group in [status["meta"], *status["shards"]]]
+            leads = [leaders.count(node["node_id"]) for node in status["nodes"] if node["name"] not in drained]
+            return sum(leads) == len(leaders) and max(leads) - min(leads) <= 1
 
         wait_until("the leaders to be balanced", is_balanced)
+
+    def move_meta_to(self, nodes: list[str]) -> list[str]:
+        """Returns the nodes that had to be drained."""
+        if self.cluster.leader() not in nodes:
+            # Rebalancing usually gives `meta` to the node that has just restarted.
+            self.restart(nodes[0], self.cluster.binaries.get(nodes[0], self.old))
+        drained = []
+        while (leader := self.cluster.leader()) not in nodes:
+            log(f"{time.strftime('%T')} Draining {leader}")
+            # It reports a failure, because no fourth node can take the replicas.
+            self.cluster.cli("cluster", "drain", leader, check=False)
+            drained.append(leader)
+            self.wait_until_balanced(drained)
+        return drained
 
     def phase(self, name: str) -> None:
         """Ends the outages of the previous phase, and begins three, of which one also ends."""
         binary = self.new if name.endswith("new") else self.old
         nodes = [node for node in PORTS if self.cluster.binaries.get(node, self.old) == binary]
-        for attempt in range(8):
-            if (leader := self.cluster.leader()) not in nodes:
-                # Rebalancing usually gives `meta` to the node that has just restarted. Otherwise, the leader must go.
-                node = leader if attempt % 2 else nodes[0]
-                self.restart(node, self.cluster.binaries.get(node, self.old))
+        drained = self.move_meta_to(nodes)
         ending = self.open
         during, *self.open = [self.drill.inject(f"{kind}-{name}") for kind in ["during", "since", "remote"]]
         self.drill.wait_for_messages([during, *self.open])
         self.repair([during, *ending])
         if self.cluster.leader() not in nodes:
             raise EstateError(f"{binary} was meant to lead `meta`, but {self.cluster.leader()} does")
+        for node in drained:
+            self.cluster.cli("cluster", "drain", "--resume", node)
+        self.wait_until_balanced()
 
     def repair(self, outages: list[Outage]) -> None:
         for outage in outages:
@@ -197,6 +216,8 @@ class Upgrade:
     def restore_new(self) -> None:
         cluster = self.cluster
         state.create_new(self.company, self.server)
+        first_repair = min(outage.repaired for outage in self.drill.outages)
+        time.sleep(max(0, first_repair + ARCHIVE_SECONDS - time.time()))
         snapshot = Snapshot(cluster, state.OF_0_3 | state.OF_0_4)
         cluster.cli("backup", "create", "backups")
         self.verdicts.append(records.report_files())

@@ -1,6 +1,7 @@
 """Creates each kind of stored state, and lists the routes that show it."""
 
 import base64
+import json
 import os
 import socket
 import time
@@ -97,7 +98,10 @@ def create_new(company: Company, server: Server) -> None:
     for name, parents in {"parent": [], "child": ["job:parent"]}.items():
         job = {"type": "SERVICE", "name": name, "labels": {"team": "own"}, "check": {"push": {"ttl": "1d"}}}
         cluster.request(f"{RESOURCES}/job:{name}", job | {"failures": 1, "depends_on": parents}, "PUT")
-        cluster.request(f"{RESOURCES}/job:{name}/observations", {"outcome": "critical"})
+        cluster.request(f"{RESOURCES}/job:{name}/observations", {"outcome": "warning" if parents else "critical"})
+    # Only a change during the suppression is stored as a page that is still owed.
+    wait_until("a suppression", lambda: json.loads(cluster.request(f"{RESOURCES}/job:child")).get("suppressed_by"))
+    cluster.request(f"{RESOURCES}/job:child/observations", {"outcome": "critical"})
     Path("encryption.keys").touch(0o600)
     Path("encryption.keys").write_bytes(base64.b64encode(os.urandom(32)))
     sections = {

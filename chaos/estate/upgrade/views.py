@@ -1,6 +1,7 @@
 """Compares what every node returns before and after a step."""
 
 import json
+import re
 import time
 import urllib.error
 import urllib.request
@@ -82,7 +83,7 @@ class Snapshot:
         for name, view in self.views.items():
             # Links and paths name the node that responds.
             text = json.dumps(get(self.cluster, node, view.path))
-            body = json.loads(text.replace(url(node), url("n1")).replace(f"/{node}/", "/n1/"))
+            body = json.loads(re.sub(r"/n\d/", "/n1/", text.replace(url(node), url("n1"))))
             # The totals of uptime depend on the time of the request.
             state[name] = body["timeline"] if view.path.endswith("/timeline") else body
         return state
