@@ -162,6 +162,8 @@ async fn try_run(args: RunArgs) -> Result<(), RunError> {
         network.as_ref().and_then(|network| network.announcement(&config, shards.node_id()));
     let member = Member::start(others, (facts, joined.as_ref(), announcement), &stop);
     let span_export = span_export::SpanExport::start(&config, &metrics.spans);
+    let clock = shards.cluster_clock();
+    client::clock::follow(move || clock.wall());
     let served = async {
         let client = wiring::client(&config, config.auth.is_some())?;
         let started = first_load.start(&mut config, &shards, &client, &metrics).await?;

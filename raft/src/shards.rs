@@ -109,6 +109,12 @@ impl Shards {
         self.groups().clock()
     }
 
+    /// The clock of [`Self::now`]. Unlike a clone of `Shards`, it does not keep the store open.
+    #[must_use]
+    pub fn cluster_clock(&self) -> Arc<dyn Clock> {
+        Arc::clone(&self.groups().clock) as Arc<dyn Clock>
+    }
+
     /// Sets the wall clocks of the other nodes, each minus this node's [`Clock::boot_millis`] at the same moment.
     pub fn set_peer_clocks(&self, offsets: Vec<i64>) {
         self.groups().clock.set_peers(offsets);

@@ -9,7 +9,7 @@ use std::{
     io,
     net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
     sync::Arc,
-    time::{Duration, SystemTime},
+    time::Duration,
 };
 
 use client::{
@@ -138,7 +138,7 @@ async fn query(peer: SocketAddr) -> io::Result<Sample> {
 
 async fn exchange(socket: &UdpSocket) -> io::Result<Sample> {
     let (nonce, mut reply) = (rand::random(), [0; packet::LENGTH]);
-    let (started, sent) = (Instant::now(), packet::timestamp(SystemTime::now()));
+    let (started, sent) = (Instant::now(), packet::timestamp(client::clock::precise_now()));
     socket.send(&packet::request(nonce)).await?;
     loop {
         let length = socket.recv(&mut reply).await?;

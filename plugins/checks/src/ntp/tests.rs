@@ -1,5 +1,7 @@
 //! Tests of NTP checks against mock servers.
 
+use std::time::SystemTime;
+
 use serde_json::json;
 
 use super::*;

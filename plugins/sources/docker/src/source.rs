@@ -2,7 +2,7 @@
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
-use client::clock::now;
+use client::clock::local_now;
 use futures_util::future::BoxFuture;
 use kit::{
     ProbeResult, conclude,
@@ -121,7 +121,7 @@ impl Source for Engine {
     }
 
     fn inherit(&self, rows: &[Arc<Resource>]) {
-        self.state.lock().inventory.inherit(&self.settings, rows, now());
+        self.state.lock().inventory.inherit(&self.settings, rows, local_now());
     }
 
     fn feeds(&self) -> Vec<Feed> {

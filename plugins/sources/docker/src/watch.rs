@@ -5,7 +5,7 @@
 
 use std::{collections::HashMap, convert::Infallible, sync::Arc, time::Duration};
 
-use client::clock::now;
+use client::clock::local_now;
 use futures_util::{StreamExt, future::join, stream};
 use kit::{series::Report, source::Listener};
 use model::{Backoff, Millis};
@@ -59,7 +59,7 @@ impl<'a> Watch<'a> {
             if !has_synced || error != ApiError::Closed {
                 let mut state = self.engine.state.lock();
                 if let Some(Ok(_)) = state.session.replace(Err(error)) {
-                    state.inventory.begin_gap(&self.engine.settings, now());
+                    state.inventory.begin_gap(&self.engine.settings, local_now());
                 }
                 drop(state);
                 self.listener.feed_changed();
@@ -72,7 +72,7 @@ impl<'a> Watch<'a> {
         let settings = &self.engine.settings;
         let daemon = Daemon::connect(settings.socket.clone(), settings.timeout).await?;
         // The daemon's times are by this machine's clock.
-        let started_at = now();
+        let started_at = local_now();
         let events = match daemon.events(started_at.minus(REPLAY)).await {
             Err(ApiError::Forbidden(_)) => None,
             events => Some(events?),
@@ -146,12 +146,13 @@ impl<'a> Watch<'a> {
                 inspected => found.insert(id, inspected),
             };
         }
-        self.engine.state.lock().inventory.update(&self.engine.settings, list, found, now());
+        self.engine.state.lock().inventory.update(&self.engine.settings, list, found, local_now());
         Ok(())
     }
 
     fn publish(&self) {
-        let changed = self.engine.state.lock().inventory.publish(&self.engine.settings, now());
+        let changed =
+            self.engine.state.lock().inventory.publish(&self.engine.settings, local_now());
         changed.into_iter().for_each(|id| self.listener.changed(id));
     }
 
@@ -172,7 +173,7 @@ impl<'a> Watch<'a> {
                 Some(writer) => writer.next_slot(self.interval).await,
                 None => {
                     sleep(self.interval).await;
-                    now()
+                    local_now()
                 }
             };
             let Some(session) = self.engine.state.lock().session.clone() else { continue };
