@@ -53,8 +53,9 @@ struct State {
     failure: Option<ProbeResult>,
     /// The number of recent moves because of targets that only other nodes reach.
     partial_moves: usize,
-    /// The nodes that it left because another one had a connection.
-    cut_off: Vec<Place>,
+    /// The node that it left because others reached more targets. Leaving after a failure of the API proves nothing
+    /// about a node, because the API may have been restarting.
+    cut_off: Option<Place>,
 }
 
 /// The probe of a source that any node can run.
@@ -77,7 +78,7 @@ impl MovingSource {
             tried: Vec::new(),
             failure: None,
             partial_moves: 0,
-            cut_off: Vec::new(),
+            cut_off: None,
         };
         Self {
             local,
@@ -106,7 +107,7 @@ impl MovingSource {
         self.there().map(|place| place.node)
     }
 
-    /// Returns a warning for each node that the source has recently had to leave.
+    /// Returns a warning for the node that the source has recently had to leave.
     pub(crate) fn problems(&self, id: &ResourceId) -> Vec<NodeProblem> {
         let state = self.state.lock();
         let recent = state.cut_off.iter().filter(|_| state.moved_at.elapsed() < SETTLE_TIME);
@@ -139,7 +140,7 @@ impl MovingSource {
             }
             Some(result) if misses_targets(&result) && self.take_partial_move(&others) => {
                 self.move_on(&others).await;
-                self.state.lock().cut_off = Vec::from_iter(there.or_else(|| self.peers.here()));
+                self.state.lock().cut_off = there.or_else(|| self.peers.here());
                 return result;
             }
             Some(result) if outcome_of(&result).is_some() => return self.on_reached(result, there),
@@ -170,12 +171,7 @@ impl MovingSource {
     }
 
     fn on_reached(&self, result: ProbeResult, there: Option<Place>) -> ProbeResult {
-        let current = there.clone().or_else(|| self.peers.here());
         let mut state = self.state.lock();
-        // If this node had failed too, the API itself was down.
-        if !state.tried.is_empty() && current.is_some_and(|place| !state.tried.contains(&place)) {
-            state.cut_off = state.tried.clone();
-        }
         state.grace_began = Instant::now();
         state.moves = 0;
         state.tried.clear();
@@ -221,7 +217,7 @@ impl MovingSource {
     fn set_site(&self, site: Site) {
         let mut state = self.state.lock();
         state.site = site;
-        state.cut_off.clear();
+        state.cut_off = None;
         state.moved_at = Instant::now();
         state.grace_began = Instant::now();
         state.moves += 1;

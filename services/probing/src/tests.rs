@@ -196,6 +196,8 @@ async fn a_source_runs_on_one_node_and_fails_only_after_all_have_tried() {
         assert_eq!(cluster.slot(&source, &[Timeout, Dead, Up]).await, expected);
         assert!(run_here.lock().is_cancelled());
     }
+    let problems = source.problems(&ResourceId::from_natural("source:prod"));
+    assert_eq!(problems, [], "a restart of the API looks the same");
     for expected in [None, None, failed(FROM_ALL), failed(FROM_ALL)] {
         assert_eq!(cluster.slot(&source, &[Timeout; 3]).await, expected);
     }

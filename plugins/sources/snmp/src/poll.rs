@@ -5,7 +5,10 @@
 use std::{sync::Arc, time::Duration};
 
 use client::{clock::now, dial::Endpoint};
-use kit::series::{Report, Samples, SeriesWriter};
+use kit::{
+    series::{Report, Samples, SeriesWriter},
+    source::Confirmed,
+};
 use model::{Millis, WallTime, observation::Fault};
 use tokio::{
     sync::Notify,
@@ -89,11 +92,9 @@ impl Poller {
         }
     }
 
-    async fn poll(&mut self) -> Report {
+    pub(crate) async fn poll(&mut self) -> Report {
         let started = Instant::now();
-        let result = self.read(started).await;
-        self.session.end();
-        let error = match result {
+        let error = match self.attempt(started).await {
             Ok(samples) => return Report::Up(samples),
             Err(error) => error,
         };
@@ -102,6 +103,12 @@ impl Poller {
             Some(peers) => {
                 let target = Arc::clone(&self.target);
                 let (local, others) = tokio::join!(self.diagnose(error), peers.confirm(&target));
+                // A device that has just come back responds to them only because they asked later.
+                if matches!(others, Confirmed::Reached(_))
+                    && let Ok(samples) = self.attempt(Instant::now()).await
+                {
+                    return Report::Up(samples);
+                }
                 confirm::conclude(local, others)
             }
             None => self.diagnose(error).await,
@@ -109,6 +116,12 @@ impl Poller {
         self.engine
             .update(|inventory, settings| inventory.lost(settings, &self.target, fault, started));
         Report::Down
+    }
+
+    async fn attempt(&mut self, now: Instant) -> Result<Vec<Arc<Samples>>, ReadError> {
+        let result = Box::pin(self.read(now)).await;
+        self.session.end();
+        result
     }
 
     /// Reads the device, updates the inventory, and returns the samples. Fails only if the system group is unreadable.

@@ -1,5 +1,7 @@
 //! Declarations, and the resources that follow from a sequence of polls.
 
+mod returning;
+
 use std::collections::BTreeSet;
 
 use client::Client;
@@ -38,6 +40,12 @@ fn decode(keys: &Value, origin: Origin) -> Result<ResourceSpec, String> {
     decoder.decode(&source, "", None, &problems).ok_or_else(|| format!("{:?}", problems.into_vec()))
 }
 
+fn settings_of(spec: &ResourceSpec) -> Settings {
+    let shared = Shared::new(Client::unrestricted().unwrap());
+    let context = CheckContext { spec, origin: Origin::Config };
+    Settings::new(open(&spec.check).unwrap(), &shared, context).unwrap()
+}
+
 /// An inventory, and the collectors of its device 192.0.2.1.
 struct Lab {
     settings: Settings,
@@ -50,10 +58,7 @@ impl Lab {
     fn new() -> Self {
         let keys =
             json!({"targets": ["192.0.2.1"], "discover": ["192.0.2.0/24"], "community_file": "c"});
-        let spec = &decode(&keys, Origin::Config).unwrap();
-        let shared = Shared::new(Client::unrestricted().unwrap());
-        let context = CheckContext { spec, origin: Origin::Config };
-        let settings = Settings::new(open(&spec.check).unwrap(), &shared, context).unwrap();
+        let settings = settings_of(&decode(&keys, Origin::Config).unwrap());
         let device = FakeDevice::of(
             "1.3.6.1.2.1.1.5.0|4|core\n1.3.6.1.2.1.2.2.1.2.1|4|eth1\n\
              1.3.6.1.2.1.2.2.1.7.1|2|1\n1.3.6.1.2.1.2.2.1.8.1|2|1",
