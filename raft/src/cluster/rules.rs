@@ -7,7 +7,7 @@ use tokio::time::sleep;
 use tracing::{debug, info, warn};
 
 use super::ClusterManager;
-use crate::{base::error::ProposeError, command::Command, group::Group, store::identity::Identity};
+use crate::{base::error::ProposeError, command::Command, store::identity::Identity};
 
 /// Interval at which the other nodes' versions are polled.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
@@ -55,13 +55,12 @@ impl ClusterManager {
             return Ok(());
         }
         let needed = specs.iter().map(|spec| spec.readable_since()).max().unwrap_or_default();
-        let is_too_old = |group: &&Group| group.replica.state.read().head.rules_version < needed;
-        if self.groups.all.iter().any(|group| is_too_old(&group)) {
+        let check = || self.groups.all.iter().try_for_each(|group| group.require_rules(needed));
+        if check().is_err() {
             // A just-upgraded single node may not have raised its rules version yet.
             self.raise_once().await;
         }
-        let too_old = self.groups.all.iter().find(is_too_old);
-        too_old.map_or(Ok(()), |group| Err(ProposeError::OlderNodes(group.shard)))
+        check()
     }
 
     /// Returns the groups with an older rules version, regardless of their leader.

@@ -54,9 +54,7 @@ impl Groups {
             Command::Keyframe(..) => KEYFRAME_RULES,
             _ => SAMPLES_RULES,
         };
-        if meta.replica.state.read().head.rules_version < needed {
-            return Err(ProposeError::OlderNodes(meta.shard));
-        }
+        meta.require_rules(needed)?;
         let response = match command {
             // Not forwarded, so that a deposed leader cannot move the cursor back.
             Command::Forwarded { .. } => meta.propose(command.into()).await,

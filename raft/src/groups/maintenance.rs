@@ -54,9 +54,7 @@ impl Groups {
     ) -> Result<Result<MaintenanceOutcome, Rejection>, ProposeError> {
         let action = match (window.clone(), recurrence) {
             (Some(window), Some(recurrence)) => {
-                if self.meta().replica.state.read().head.rules_version < HEARTBEAT_RULES {
-                    return Err(ProposeError::OlderNodes(self.meta().shard));
-                }
+                self.meta().require_rules(HEARTBEAT_RULES)?;
                 AuditedAction::SetRecurringMaintenance(Box::new(RecurringWindow {
                     window,
                     recurrence,

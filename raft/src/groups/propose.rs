@@ -42,11 +42,7 @@ impl Groups {
         by: Option<AuditRecord>,
     ) -> Result<Committed, ProposeError> {
         let shard = self.shard_of(&registration.spec.id);
-        // A node crashes on a log entry that it cannot decode.
-        let rules = self.group(shard).replica.state.read().head.rules_version;
-        if registration.spec.readable_since() > rules {
-            return Err(ProposeError::OlderNodes(shard));
-        }
+        self.group(shard).require_rules(registration.spec.readable_since())?;
         let action = AuditedAction::Register(Box::new(registration));
         let command = self.command_for(self.group(shard), action, by)?;
         self.propose(shard, Envelope { request, command }).await
@@ -58,9 +54,7 @@ impl Groups {
         shard: ShardId,
         backfill: Backfill,
     ) -> Result<Committed, ProposeError> {
-        if self.group(shard).replica.state.read().head.rules_version < AGENT_RULES {
-            return Err(ProposeError::OlderNodes(shard));
-        }
+        self.group(shard).require_rules(AGENT_RULES)?;
         self.propose(shard, Command::Backfill(Box::new(backfill)).into()).await
     }
 
@@ -90,9 +84,23 @@ impl Groups {
 /// First rules version that supports audited commands, the restart lock and sources.
 const AUDIT_RULES: u32 = 4;
 
-/// Checks that all nodes of a group support these commands. A node crashes on a log entry that it cannot decode.
+/// Checks that all nodes of a group support these commands.
 pub(crate) fn require_audit_rules(group: &Group) -> Result<(), ProposeError> {
-    let rules = group.replica.state.read().head.rules_version;
     // Not the current version: the restart lock must work during a rolling upgrade.
-    if rules < AUDIT_RULES { Err(ProposeError::OlderNodes(group.shard)) } else { Ok(()) }
+    group.require_rules(AUDIT_RULES)
+}
+
+impl Group {
+    /// Checks that all nodes support a rules version, because a node crashes on a log entry that it cannot decode.
+    pub(crate) fn require_rules(&self, needed: u32) -> Result<(), ProposeError> {
+        let state = self.replica.state.read();
+        if state.head.rules_version >= needed {
+            Ok(())
+        } else if state.head.cluster.is_none() {
+            // This node has just joined, and learns the version with its replica.
+            Err(ProposeError::NotLeader { shard: self.shard, leader: None })
+        } else {
+            Err(ProposeError::OlderNodes(self.shard))
+        }
+    }
 }

@@ -112,9 +112,7 @@ impl Shards {
         Box::pin(async move {
             let Some(through) = self.last_expired(log, before).await? else { return Ok(()) };
             let group = self.groups().audit_group(log);
-            if group.replica.state.read().head.rules_version < CONFIG_RULES {
-                return Err(ProposeError::OlderNodes(group.shard).into());
-            }
+            group.require_rules(CONFIG_RULES)?;
             let of_attempts = log == AuditLog::Attempts;
             let command = Command::ExpireAudit { of_attempts, through, before };
             group.propose_or_forward(command.into()).await?;

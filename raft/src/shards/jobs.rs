@@ -20,9 +20,7 @@ impl Shards {
     ) -> BoxFuture<'_, Result<Committed, ProposeError>> {
         Box::pin(async move {
             let (groups, shard) = (self.groups(), self.groups().shard_of(&id));
-            if groups.group(shard).replica.state.read().head.rules_version < HEARTBEAT_RULES {
-                return Err(ProposeError::OlderNodes(shard));
-            }
+            groups.group(shard).require_rules(HEARTBEAT_RULES)?;
             groups.propose(shard, event.into_command(id).into()).await
         })
     }

@@ -43,9 +43,7 @@ impl Shards {
     pub fn write_kv(&self, change: KvChange) -> BoxFuture<'_, Result<ShardTime, ProposeError>> {
         Box::pin(async move {
             let meta = self.groups().meta();
-            if meta.replica.state.read().head.rules_version < ALERTING_RULES {
-                return Err(ProposeError::OlderNodes(meta.shard));
-            }
+            meta.require_rules(ALERTING_RULES)?;
             let (is_own, command) = (change.term.is_some(), Command::Kv(Box::new(change)).into());
             let response = if is_own {
                 meta.propose(command).await

@@ -42,8 +42,8 @@ impl Shards {
         shard: ShardId,
         estimates: Vec<(ResourceId, Estimates)>,
     ) -> BoxFuture<'_, Result<Committed, ProposeError>> {
-        if self.groups().group(shard).replica.state.read().head.rules_version < ESTIMATE_RULES {
-            return Box::pin(std::future::ready(Err(ProposeError::OlderNodes(shard))));
+        if let Err(error) = self.groups().group(shard).require_rules(ESTIMATE_RULES) {
+            return Box::pin(std::future::ready(Err(error)));
         }
         self.propose(shard, Command::Estimates(estimates))
     }
@@ -59,8 +59,8 @@ impl Shards {
     ) -> BoxFuture<'_, Result<Committed, ProposeError>> {
         let subject = update.subject();
         let shard = self.shard_of(&subject);
-        if self.groups().group(shard).replica.state.read().head.rules_version < ACTION_RULES {
-            return Box::pin(std::future::ready(Err(ProposeError::OlderNodes(shard))));
+        if let Err(error) = self.groups().group(shard).require_rules(ACTION_RULES) {
+            return Box::pin(std::future::ready(Err(error)));
         }
         let request = Some(format!("{subject}:{sequence}"));
         self.propose(

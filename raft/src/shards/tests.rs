@@ -64,6 +64,16 @@ async fn a_check_that_older_nodes_cannot_decode_is_rejected_until_the_upgrade() 
     assert!(shards.declare(later(), None).await.is_ok());
 }
 
+#[tokio::test]
+async fn a_replica_that_is_not_copied_yet_is_not_taken_for_an_older_node() {
+    let shards = Shards::open(Options::in_memory("home", 1)).await.unwrap();
+    let group = shards.groups().group(ShardId(0));
+    group.replica.state.write().head.rules_version = 0;
+    assert!(!group.require_rules(1).unwrap_err().is_transient());
+    group.replica.state.write().head.cluster = None;
+    assert!(group.require_rules(1).unwrap_err().is_transient());
+}
+
 /// Maintenance windows and the schedules of jobs start by the time in the log.
 #[tokio::test]
 async fn a_leader_whose_clock_is_off_writes_the_time_of_the_majority() {
