@@ -5,6 +5,7 @@ mod conditional;
 mod credentials;
 mod diagnostics;
 mod redirect;
+mod retry;
 mod samples;
 mod stream;
 
@@ -22,7 +23,6 @@ use reqwest::{
     header::{HeaderMap, HeaderValue, LINK, RETRY_AFTER},
 };
 use serde_json::Value;
-use tokio::time::sleep;
 
 use crate::{
     error::{CliError, ErrorResponse},
@@ -41,9 +41,6 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 const APPLY_TIMEOUT: Duration = Duration::from_secs(300);
 /// A stream that is idle for this long is considered dead. Keep-alives arrive far more often.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
-/// The number of retries of a write that is temporarily unavailable or has an unknown outcome.
-const MAX_RETRIES: usize = 2;
-const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// The header with the node-assigned idempotency key. A write that is retried with this key is applied once.
 const IDEMPOTENCY_KEY: &str = "idempotency-key";
 /// The maximum size of a response body, in bytes.
@@ -275,27 +272,6 @@ impl Client {
         url
     }
 
-    async fn send(
-        &self,
-        method: Method,
-        url: Url,
-        body: Option<&Value>,
-    ) -> Result<JsonResponse, CliError> {
-        let mut key = None;
-        for _ in 0..MAX_RETRIES {
-            let response = self.send_once(&method, &url, body, key.as_ref()).await?;
-            let Some(name) = retry_key(&response) else { return self.read(response).await };
-            note("the node cannot confirm yet that the change was applied; retrying");
-            key = Some(name);
-            sleep(RETRY_DELAY).await;
-        }
-        let last = self.send_once(&method, &url, body, key.as_ref()).await?;
-        if retry_key(&last).is_some() {
-            note("the change may still have been applied: check before you run this again");
-        }
-        self.read(last).await
-    }
-
     async fn send_once(
         &self,
         method: &Method,
@@ -421,12 +397,6 @@ pub(crate) fn is_loopback(url: &Url) -> bool {
     host == "localhost" || address.is_ok_and(|ip| ip.is_loopback())
 }
 
-/// Returns the idempotency key if the write can be retried.
-fn retry_key(response: &Response) -> Option<HeaderValue> {
-    let later = response.status() == StatusCode::SERVICE_UNAVAILABLE;
-    response.headers().get(IDEMPOTENCY_KEY).filter(|_| later).cloned()
-}
-
 /// The target of `rel="next"` (RFC 8288).
 fn next_page(link: &str) -> Option<String> {
     link.split(',').find_map(|part| {
@@ -440,39 +410,7 @@ fn next_page(link: &str) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use tokio::{
-        io::{AsyncReadExt, AsyncWriteExt},
-        net::TcpListener,
-    };
-
     use super::*;
-
-    #[tokio::test]
-    async fn write_with_unknown_outcome_is_retried_with_its_idempotency_key() {
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let client = Client::new(
-            format!("http://{}", listener.local_addr().unwrap()).parse().unwrap(),
-            &Credentials::default(),
-        );
-        let node = tokio::spawn(async move {
-            let mut requests = Vec::new();
-            for response in ["503 Service Unavailable\r\nidempotency-key: k1", "204 No Content"] {
-                let (mut stream, _) = listener.accept().await.unwrap();
-                let mut request = vec![0; 4_096];
-                let length = stream.read(&mut request).await.unwrap();
-                requests.push(String::from_utf8_lossy(&request[..length]).into_owned());
-                let response = format!(
-                    "HTTP/1.1 {response}\r\ncontent-length: 0\r\nconnection: close\r\n\r\n"
-                );
-                stream.write_all(response.as_bytes()).await.unwrap();
-            }
-            requests
-        });
-        client.unwrap().write(&MAINTENANCE, "m", None).await.unwrap();
-        let requests = node.await.unwrap();
-        assert!(!requests[0].contains("idempotency-key"), "{}", requests[0]);
-        assert!(requests[1].contains("idempotency-key: k1"), "{}", requests[1]);
-    }
 
     #[test]
     fn the_next_page_is_found_among_links() {
