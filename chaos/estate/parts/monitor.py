@@ -183,7 +183,8 @@ def drift(company: Company, node: str) -> Iterator[None]:
 def restart(company: Company, node: str) -> Iterator[None]:
     """The steps of an upgrade, with the same binary: no earlier release accepts the estate's configuration."""
     for name in [node, *others(node)]:
-        company.cluster.restart(name)
+        with avoiding(company, name):
+            company.cluster.restart(name)
     yield
 
 
