@@ -22,6 +22,8 @@ provide_binaries() {
         scripts/setup release
         [ "$2" != bellwether ] || scripts/ui need
         prepare_build
+        # cargo compiles all C code again when this changes, which the commit's time always does.
+        local -x SOURCE_DATE_EPOCH=0
         if [ "$2" = bellwether ]; then build "$1" --bin "$2" --bin bellwether-agent; else build "$1" --bin "$2"; fi >&2
         BIN_DIR=$(profile_dir "$1")
     fi
