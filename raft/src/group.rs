@@ -260,6 +260,19 @@ impl Group {
         *self.role.borrow()
     }
 
+    /// Checks that all nodes support a rules version, because a node crashes on a log entry that it cannot decode.
+    pub(crate) fn require_rules(&self, needed: u32) -> Result<(), ProposeError> {
+        let state = self.replica.state.read();
+        if state.head.rules_version >= needed {
+            Ok(())
+        } else if state.head.cluster.is_none() {
+            // This node has just joined, and learns the version with its replica.
+            Err(ProposeError::NotLeader { shard: self.shard, leader: None })
+        } else {
+            Err(ProposeError::OlderNodes(self.shard))
+        }
+    }
+
     pub(crate) async fn propose(&self, envelope: Envelope) -> Result<Committed, ProposeError> {
         if let Some(rejection) = self.disk_space.as_ref().and_then(|space| space.rejection()) {
             return Err(rejection);

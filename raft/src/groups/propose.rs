@@ -89,18 +89,3 @@ pub(crate) fn require_audit_rules(group: &Group) -> Result<(), ProposeError> {
     // Not the current version: the restart lock must work during a rolling upgrade.
     group.require_rules(AUDIT_RULES)
 }
-
-impl Group {
-    /// Checks that all nodes support a rules version, because a node crashes on a log entry that it cannot decode.
-    pub(crate) fn require_rules(&self, needed: u32) -> Result<(), ProposeError> {
-        let state = self.replica.state.read();
-        if state.head.rules_version >= needed {
-            Ok(())
-        } else if state.head.cluster.is_none() {
-            // This node has just joined, and learns the version with its replica.
-            Err(ProposeError::NotLeader { shard: self.shard, leader: None })
-        } else {
-            Err(ProposeError::OlderNodes(self.shard))
-        }
-    }
-}
