@@ -122,8 +122,20 @@ fn status_and_a_test_message_say_why_alerts_reach_no_one() {
 fn cluster_status_shows_a_broken_link_or_that_it_cannot_tell() {
     let cluster = json!({"name": "home", "nodes": [], "meta": {"leader": 1}, "shards": []});
     let cluster = || route("/api/v1/cluster", &cluster);
-    let alerts = json!([{"annotations": {"summary": "the link between a and b is down"}}]);
-    let node = Server::start(vec![cluster(), route("/api/v2/alerts", &alerts)]);
+    let alerts = json!([{
+        "labels": {"alertname": "BellwetherLinkDown"},
+        "annotations": {"summary": "the link between a and b is down"},
+        "status": {"state": "active", "inhibitedBy": [], "mutedBy": [], "silencedBy": []},
+        "startsAt": "2026-01-01T00:00:00Z",
+        "updatedAt": "2026-01-01T00:00:00Z",
+        "endsAt": "2026-01-01T00:05:00Z",
+        "fingerprint": "0123456789abcdef",
+        "generatorURL": "",
+        "incident": 1,
+        "receivers": [],
+    }]);
+    let alerts = route("/api/v2/alerts?filter=alertname%3DBellwetherLinkDown", &alerts);
+    let node = Server::start(vec![cluster(), alerts]);
     let run = node.run(&["cluster", "status"]);
     assert!(run.stdout.contains("Warning: the link between a and b is down"), "{run:?}");
 
