@@ -22,6 +22,9 @@ SYSTEMS = [
 SYSTEM_OF = {name: system for system in SYSTEMS for name in system}
 # These write to the monitor's API, which needs a quorum.
 WRITERS = {"deploy", "deployment", "firmware"}
+# A port that goes down twice in ten minutes is flapping, which rightly pages. These rounds in between prevent that.
+PORT_OUTAGES = {"switch", "uplink", "host", "firmware"}
+PORT_REST_ROUNDS = 3
 OUTAGES_PER_ROUND = 4
 # The leader of `meta` when the round begins, and the nodes after it.
 ROLES = ["leader", "second", "third"]
@@ -79,11 +82,15 @@ def draw(seed: int, outages: list[str], faults: list[str]) -> Iterator[Round]:
     generator = random.Random(seed)
     kinds = list(dict.fromkeys(FAULTS[name].kind for name in faults))
     chosen: list[str] = []
+    port_rest = 0
     while True:
         for kind in generator.sample(kinds, len(kinds)):
             possible = [name for name in outages if kind is not Kind.QUORUM or name not in WRITERS]
+            if port_rest:
+                possible = [name for name in possible if name not in PORT_OUTAGES]
             # The systems of the previous round are still recovering.
             chosen = draw_outages(generator, possible, chosen) or draw_outages(generator, possible, [])
+            port_rest = PORT_REST_ROUNDS if PORT_OUTAGES.intersection(chosen) else max(0, port_rest - 1)
             fault = generator.choice([name for name in faults if FAULTS[name].kind is kind])
             role = generator.choices(ROLES, weights=[4, 1, 1])[0]
             moment = generator.choice(list(Moment))

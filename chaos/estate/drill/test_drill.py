@@ -12,6 +12,7 @@ from ..company import Page
 from ..parts.monitor import FAULTS, Kind
 from . import rounds
 from .report import Report, Result
+from .runner import HOLD_SECONDS
 from .verdict import Count, Disruption, Outage, Verdict
 
 DOWN = "shop is CRITICAL: returned 503"
@@ -120,6 +121,12 @@ class Rounds(unittest.TestCase):
 
     def test_a_short_run_has_every_kind_of_fault(self) -> None:
         self.assertEqual({FAULTS[plan.fault].kind for plan in draw(1)}, set(Kind))
+
+    def test_no_port_fails_often_enough_to_flap(self) -> None:
+        plans = itertools.islice(rounds.draw(1, list(rounds.SYSTEM_OF), list(FAULTS)), 200)
+        numbers = [n for n, plan in enumerate(plans) if rounds.PORT_OUTAGES.intersection(plan.outages)]
+        shortest = min(second + 1 - first for first, second in itertools.pairwise(numbers))
+        self.assertGreater(shortest * HOLD_SECONDS, 600)
 
     def test_invalid_rounds_are_rejected(self) -> None:
         for text in ["", "sight", "site/lynx", "site/link:leader", "site/link:n9:before:1:1"]:
