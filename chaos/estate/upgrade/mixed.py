@@ -12,7 +12,8 @@ from .views import RESOURCES, verdict
 
 # In the spelling of 0.3.0, each with a text that it must print.
 COMMANDS = {
-    "status": "ignored",
+    # Unacknowledged outages with the same reason share one line.
+    "status": "endpoint:acknowledged",
     "get": "load-0",
     "describe endpoint:ignored": "503",
     "events list endpoint:ignored": "CRITICAL",

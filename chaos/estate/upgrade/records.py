@@ -18,7 +18,9 @@ ABSENT = {
     "not created by this test": "Leaderless external-history",
 }
 # A running cluster rewrites the values of these, so only their keys are compared.
-REWRITTEN = "Head State Sink Node Source Backfill Forwarded finding-part/ request-day/ change-cursor/ rules head"
+REWRITTEN = (
+    "Head State Sink Node Source Backfill Forwarded backlog-day/ finding-part/ request-day/ change-cursor/ rules head"
+)
 # A restore drops these, or they expire within minutes. The views and the pages show that open alerts remain.
 DROPPED = "RestartLock Request note/ alert/ group/ incident/"
 # The other entries of a data directory. docs/operate/backup.md says why a backup does not have them.

@@ -148,9 +148,10 @@ def create_new(company: Company, server: Server) -> None:
     cluster.cli("resource", "pause", "endpoint:load-1")
     findings = OF_0_4["findings"]
     wait_until("findings", lambda: findings.marker in cluster.request(findings.path))
-    # This needs a restart, which the other nodes get with the restore.
+    # This needs a restart.
     cluster.write(company.config | sections | {"auth": {"require_approval": True}})
-    cluster.restart("n3")
+    for node in PORTS:
+        cluster.restart(node)
     cluster.cli("token", "create", "--role=admin", "second", node="n3", check=False)
 
 
