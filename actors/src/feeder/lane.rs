@@ -13,6 +13,7 @@ use std::{
 use kit::source::{DiscoveredResource, Feed, FeedState, PROVIDER_ID, ResourceLookup, Source};
 use model::{
     Backoff, Owner, Resource, ResourceId, ResourceType, ShardId,
+    change::CHANGE_RULES,
     observation::SourceObservation,
     spec::{FEED_INTERVAL, MAX_PARENTS},
 };
@@ -30,6 +31,8 @@ const INSTANCE_LOOKUP_INTERVAL: Duration = Duration::from_secs(10);
 const MAX_OVERLAP: Duration = Duration::from_secs(1);
 /// A resource beyond `max_resources` tries again at the default interval of checks.
 const LIMIT_RETRY_INTERVAL: Duration = Duration::from_secs(30);
+/// The longest time after an upgrade until a resource gets its runtime.
+const UPGRADE_POLL_INTERVAL: Duration = Duration::from_secs(30);
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(5));
 
 /// The feed from one source to one shard.
@@ -224,8 +227,7 @@ impl Lane {
             }
             return Some(SourceUpdate::Gone(id));
         };
-        // An older replica would drop it, and then disagree about whether a declaration has changed.
-        found.spec.runtime.take_if(|_| self.shards.rules_version() < model::change::CHANGE_RULES);
+        withhold_runtime(&mut found, self.shards.rules_version());
         self.link_to_instance(&mut found);
         let early = found.settle_time.filter(|_| row.is_none());
         let recheck_queue = early.or(found.recheck_after);
@@ -385,4 +387,13 @@ fn next_heartbeat() -> Instant {
 
 fn is_synced(feed: &&Feed) -> bool {
     feed.state == FeedState::Synced
+}
+
+/// An older replica would drop the runtime, and then disagree about whether a declaration has changed. The resource is
+/// evaluated again, because its source reports no change when the last node is upgraded.
+fn withhold_runtime(found: &mut DiscoveredResource, rules: u32) {
+    if rules < CHANGE_RULES && found.spec.runtime.take().is_some() {
+        let after = found.recheck_after.unwrap_or(Duration::MAX);
+        found.recheck_after = Some(after.min(UPGRADE_POLL_INTERVAL));
+    }
 }

@@ -1,6 +1,6 @@
 //! Tests of several changes to one resource within a batch.
 
-use model::{HealthStatus, Millis, observation::Fault};
+use model::{HealthStatus, Millis, change::Runtime, observation::Fault};
 use raft::ChangeKind;
 
 use super::*;
@@ -113,4 +113,19 @@ async fn beyond_the_limit_a_new_resource_waits_for_a_free_place() {
     mock.take(POD);
     assert!(matches!(lane.update_for(stored), Some(SourceUpdate::Gone(_))));
     assert!(matches!(lane.update_for(new), Some(SourceUpdate::Declared(..))));
+}
+
+#[test]
+fn a_runtime_that_waits_for_an_upgrade_is_offered_again() {
+    let lookup = MockSource::of(1).lookup(&POD.parse().unwrap());
+    let ResourceLookup::Present(mut found) = lookup else { panic!("the pod is missing") };
+    found.spec.runtime = Some(Runtime::at("192.0.2.1"));
+
+    withhold_runtime(&mut found, CHANGE_RULES);
+    assert!(found.spec.runtime.is_some());
+    assert_eq!(found.recheck_after, None);
+
+    withhold_runtime(&mut found, CHANGE_RULES - 1);
+    assert_eq!(found.spec.runtime, None);
+    assert_eq!(found.recheck_after, Some(UPGRADE_POLL_INTERVAL));
 }
