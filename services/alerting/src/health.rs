@@ -20,6 +20,7 @@ use alerts::{Alert, DesiredAlert, Dispatcher, Fingerprint, Level, Now, Outage, r
 use causes::{CAUSED_BY, Causes, DependencyEffect};
 use model::{
     HealthStatus, Millis, Miss, Owner, Resource, ResourceId, ResourceSpec, ResourceType, ShardId,
+    ShardTime,
     agent::{agent_id, host_id},
 };
 pub(crate) use redaction::prepare_for_receiver;
@@ -54,6 +55,8 @@ pub(crate) struct ResourceView<'a> {
     pub(crate) lookup: &'a dyn Fn(&ResourceId) -> Option<Arc<Resource>>,
     /// False while a node of version 0.2.0 may become leader, which would resolve alerts with the label `instance`.
     pub(crate) is_upgraded: bool,
+    /// The end of the latest long period without a quorum, in which no result was stored.
+    pub(crate) recovered_at: Option<ShardTime>,
 }
 
 /// Inputs of one alert, cached so that the next pass can skip rebuilding it.
@@ -109,7 +112,7 @@ impl HealthAlerts {
                 let id = unchanged.map(|(_, id)| id).or_else(|| {
                     dispatcher.raise_one(
                         &origin,
-                        desired_alert(row, &state.2, resources, settings),
+                        desired_alert(row, &state.2, resources, settings, now),
                         now,
                     )
                 });
@@ -274,6 +277,17 @@ fn parent_wait(row: &Resource, resources: &ResourceView<'_>) -> Millis {
     waits.max().unwrap_or_default()
 }
 
+/// Returns the time for which a port waits for the checks of its host to fail, which they cannot without a quorum.
+fn host_wait(row: &Resource, resources: &ResourceView<'_>, now: Now) -> Millis {
+    if !causes::is_access_port_down(row) {
+        Millis(0)
+    } else if resources.recovered_at.is_some_and(|at| now.time < at.plus(MINUTE)) {
+        Millis(now.wall.since(row.state.health_since).0 + MINUTE.0)
+    } else {
+        MINUTE
+    }
+}
+
 /// Returns the time in which an `snmp` source reports the outage of a parent. `None` if that is not its task.
 fn poll_time(parent: &Resource, row: &Resource, resources: &ResourceView<'_>) -> Option<Millis> {
     // The source is never CRITICAL, and it polls the parents of its own resources before it reports those.
@@ -329,6 +343,7 @@ fn desired_alert(
     effect: &DependencyEffect,
     resources: &ResourceView<'_>,
     settings: &Settings,
+    now: Now,
 ) -> DesiredAlert {
     let level = effect.level(row);
     // The grace period gives time to recover after the cause has, so it does not run while the cause lasts. A cause
@@ -336,8 +351,7 @@ fn desired_alert(
     let cause = row.state.suppressed_by.as_ref().map(|(cause, _)| (resources.lookup)(cause));
     let has_grace = cause
         .is_none_or(|cause| cause.is_some_and(|cause| cause.status() == HealthStatus::Unknown));
-    // The checks of the attached host need time to fail.
-    let host_wait = if causes::is_access_port_down(row) { MINUTE } else { Millis(0) };
+    let host_wait = host_wait(row, resources, now);
     DesiredAlert {
         labels: text::labels_of(&row.spec, row.status(), level, resources.is_upgraded, settings),
         annotations: text::annotations(row, effect),

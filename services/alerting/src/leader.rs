@@ -289,6 +289,7 @@ impl LeaderState {
                 is_complete: caught_up.len() == shards.shard_count() as usize,
                 lookup: &|id| shards.local_resource(id),
                 is_upgraded: shards.rules_version() >= UPGRADED_RULES_VERSION,
+                recovered_at: shards.meta_recovered_at(),
             };
             dispatcher.set_mixed_versions(!resources.is_upgraded);
             dispatcher.mutes_for_all = shards.rules_version() < raft::CONFIG_RULES;

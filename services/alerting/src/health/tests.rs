@@ -86,6 +86,7 @@ struct Simulation {
     rows: BTreeMap<ResourceId, Arc<Resource>>,
     store: BTreeMap<String, Arc<[u8]>>,
     bytes_written: usize,
+    recovered_at: Option<ShardTime>,
     now: Now,
 }
 
@@ -96,7 +97,16 @@ impl Simulation {
             wall: WallTime::parse_rfc3339("2027-01-04T08:00:00Z").unwrap(),
         };
         let (dispatcher, health, rows, store) = Default::default();
-        Self { settings: settings(config), dispatcher, health, rows, store, bytes_written: 0, now }
+        Self {
+            settings: settings(config),
+            dispatcher,
+            health,
+            rows,
+            store,
+            bytes_written: 0,
+            recovered_at: None,
+            now,
+        }
     }
 
     /// Modifies a resource, declaring it first if it is new.
@@ -217,6 +227,7 @@ impl Simulation {
             is_complete: true,
             lookup: &|id| self.rows.get(id).cloned(),
             is_upgraded: true,
+            recovered_at: self.recovered_at,
         };
         self.health.raise(&mut self.dispatcher, &resource_view, &self.settings, self.now);
         self.dispatcher.advance(&self.settings.dispatch, self.now);

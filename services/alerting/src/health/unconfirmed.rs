@@ -93,10 +93,13 @@ impl Unconfirmed {
             is_complete: false,
             lookup: situation.lookup,
             is_upgraded: true,
+            recovered_at: None,
         };
         let mut wanted = BTreeSet::new();
         for row in rows.iter().filter(|row| self.pages(row, &summarized, situation)) {
-            let desired = desired_alert(row, &causes.take(row), &resources, situation.settings);
+            let effect = causes.take(row);
+            let desired =
+                desired_alert(row, &effect, &resources, situation.settings, situation.now);
             wanted.extend(dispatcher.raise_one(ORIGIN, situation.mark(desired), situation.now));
         }
         let others = dispatcher

@@ -439,6 +439,17 @@ fn a_host_that_loses_power_pages_without_its_switch_port() {
 }
 
 #[test]
+fn a_switch_port_waits_for_its_host_again_after_a_loss_of_quorum() {
+    let mut sim = host_on_a_dead_port();
+    assert_eq!(sim.lines(5), NONE);
+    sim.now = sim.now.after(Millis::from_secs(120));
+    sim.recovered_at = Some(sim.now.time);
+    sim.fail_over();
+    assert_eq!(sim.lines(55), NONE);
+    assert_eq!(sim.lines(25), ["chat +port:warning"]);
+}
+
+#[test]
 fn a_switch_port_pages_if_its_host_has_another_link() {
     assert_eq!(host_on_a_dead_port().lines(80), ["chat +port:warning"]);
 }

@@ -132,6 +132,24 @@ fn an_isolated_node_sends_one_alert_and_names_only_targets_that_respond() {
 }
 
 #[test]
+fn an_isolated_node_does_not_page_the_team_of_a_dependent() {
+    for (results, expected) in
+        [("uu........", &["n0 +0", "n0 +1"][..]), ("uuuuuuuuuu", &["n0 +most"])]
+    {
+        let mut minority = Minority::new(1);
+        let node = &mut minority.nodes[0].0;
+        node.settings = settings(json!({
+            "route": {"routes": [{"matchers": ["team=shop"], "receiver": "shop"}]},
+            "receivers": [pagerduty("ops", "k"), pagerduty("shop", "l")],
+        }));
+        node.settings.dispatch = node.settings.dispatch.for_unconfirmed();
+        node.label("1", "team", "shop");
+        node.edit("1", |row| Arc::make_mut(&mut row.spec).depends_on = vec![id("0")]);
+        assert_eq!(minority.run(&[results]), expected);
+    }
+}
+
+#[test]
 fn checks_that_an_overloaded_node_misses_stay_part_of_the_mass_failure() {
     let mut minority = Minority::new(1);
     for _ in 0..3 {

@@ -55,6 +55,14 @@ impl Unconfirmed {
         );
 
         let mut summarized: BTreeSet<_> = members.iter().map(|row| row.id().clone()).collect();
+        if is_wanted {
+            // Otherwise they would page the teams that the alert of their cause does not reach.
+            let dependents = rows.iter().filter(|row| {
+                row.state.suppressed_by.is_some()
+                    && self.checks.get(row.id()).is_some_and(|check| check.is_unreachable)
+            });
+            summarized.extend(dependents.map(|row| row.id().clone()));
+        }
         // Checks recover one by one, and the last ones must not page for their outdated results.
         for (id, check) in &mut self.checks {
             check.is_summarized |= is_paged && summarized.contains(id);
