@@ -130,6 +130,7 @@ pub struct UserLinkView {
 /// Request to create or change a user.
 #[derive(ToSchema)]
 #[schema(examples(json!({"role": "operator", "selector": "team=shop"})))]
+#[serde(deny_unknown_fields)]
 pub struct UserRequest {
     /// The role to grant.
     #[schema(pattern = "^(viewer|reporter|operator|admin)$")]
