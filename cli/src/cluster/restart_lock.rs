@@ -17,6 +17,8 @@ use crate::{
 
 /// The polling interval. Each request renews the node's position in the queue.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// The number of failed requests in a row that ends the command.
+const MAX_FAILURES: u32 = 5;
 
 /// `bellwether cluster wait-to-restart`.
 #[derive(Debug, Clone, Args)]
@@ -43,9 +45,10 @@ pub(super) async fn run(args: &RestartLockArgs, client: &Client) -> Result<Verdi
         return Ok(Verdict::Good);
     }
     let (began, mut last_reason) = (Instant::now(), String::new());
+    let expired_wait = || args.wait.filter(|max| began.elapsed() >= max.as_duration());
     loop {
-        let response = client.post(&NODES, &[&node, "turn"], &Query::new()).await?.body;
-        let TurnView { may_go, reason } = decode(&response)?;
+        let TurnView { may_go, reason } =
+            request_lock(client, &node, || expired_wait().is_none()).await?;
         if may_go {
             note(&format!("{node} may be stopped: {reason}"));
             return Ok(Verdict::Good);
@@ -54,13 +57,45 @@ pub(super) async fn run(args: &RestartLockArgs, client: &Client) -> Result<Verdi
             note(&format!("{node} is waiting for the restart lock: {reason}"));
             last_reason.clone_from(&reason);
         }
-        if let Some(max) = args.wait.filter(|max| began.elapsed() >= Duration::from_millis(max.0)) {
+        if let Some(max) = expired_wait() {
             // Leave the queue, so that other nodes are not blocked.
             client.delete(&NODES, &[&node, "turn"]).await?;
             note(&format!("{node} did not get the restart lock within {max}: {reason}"));
             return Ok(Verdict::Bad);
         }
         sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// Asks for the lock. The restart of another node can interrupt a request, and Kubernetes stops a pod as soon as its
+/// `preStop` hook fails, so temporary errors are retried.
+async fn request_lock(
+    client: &Client,
+    node: &str,
+    has_time: impl Fn() -> bool,
+) -> Result<TurnView, CliError> {
+    let mut failures = 0;
+    loop {
+        let error = match client.post(&NODES, &[node, "turn"], &Query::new()).await {
+            Ok(response) => return decode(&response.body),
+            Err(error) => error,
+        };
+        failures += 1;
+        if !is_temporary(&error) || failures == MAX_FAILURES || !has_time() {
+            return Err(error);
+        }
+        if failures == 1 {
+            note("the request for the restart lock failed; retrying");
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+}
+
+fn is_temporary(error: &CliError) -> bool {
+    match error {
+        CliError::Api(response) => response.status.is_server_error(),
+        CliError::Unreachable(_) => true,
+        CliError::Usage(_) | CliError::Failed(_) | CliError::Closed(_) => false,
     }
 }
 

@@ -10,6 +10,7 @@ mod offline;
 mod operate;
 mod profiles;
 mod replay;
+mod restart_lock;
 mod shortcuts;
 mod spellings;
 mod support;
