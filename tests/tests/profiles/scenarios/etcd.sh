@@ -32,6 +32,8 @@ used=$(call maintenance/status '{}' | sed -E 's/.*"dbSize":"([0-9]+)".*/\1/')
 put $((quotas[1] - used - 100000))
 while put 200000; do sleep 0.05; done
 pages_once "quota"
+# A compaction keeps the latest value, which is the large one if no later write succeeded.
+call kv/deleterange '{"key": "YQ=="}'
 # The profile's remedy.
 status=$(call maintenance/status '{}')
 call kv/compaction "{$(grep -o '"revision":"[0-9]*"' <<<"$status"), \"physical\": true}"
