@@ -3,6 +3,7 @@
 mod actions;
 mod amtool;
 mod cli_actions;
+mod cli_tasks;
 mod counters;
 mod delivery;
 mod log_stores;
