@@ -85,7 +85,7 @@ struct Cost {
 
 impl Scenario {
     async fn start(engine: Engine, store: ExternalStore) -> Result<Self> {
-        let exporter = Exporter::start(FEW_SERIES)?;
+        let exporter = Exporter::start(0)?;
         let pager = Receiver::listen(Ipv4Addr::LOCALHOST.into(), |_| Reply::of(200, ""))?;
         let history =
             json!({"external": store.settings(), "scrape_configs": exporter.scrape_configs()});
@@ -96,6 +96,8 @@ impl Scenario {
         let config =
             Config::new().shards(2).extra(&format!("history: {history}\nalerts: {alerts}"));
         let cluster = Cluster::start(3, &config).await?;
+        // While leaders move, two nodes can scrape for the same timestamp, and the store keeps one of the responses.
+        exporter.set_series_per_target(FEW_SERIES);
         let pusher = Pusher::start(cluster.nodes.iter().map(api).collect());
         let reader = api(&cluster.nodes[0]);
         let scenario = Self { engine, pusher, cluster, reader, store, exporter, pager };
