@@ -35,20 +35,23 @@ pub struct RestartLockArgs {
 }
 
 pub(super) async fn run(args: &RestartLockArgs, client: &Client) -> Result<Verdict, CliError> {
+    let began = Instant::now();
+    let expired_wait = || args.wait.filter(|max| began.elapsed() >= max.as_duration());
+    let has_time = || expired_wait().is_none();
     let node = match &args.node {
         Some(node) => node.clone(),
-        None => own_name(&fetch_cluster(client).await?.0),
+        None => own_name(&with_retries(|| fetch_cluster(client), has_time).await?.0),
     };
     if args.release {
         client.delete(&NODES, &[&node, "turn"]).await?;
         note(&format!("{node} no longer holds or waits for the restart lock"));
         return Ok(Verdict::Good);
     }
-    let (began, mut last_reason) = (Instant::now(), String::new());
-    let expired_wait = || args.wait.filter(|max| began.elapsed() >= max.as_duration());
+    let request_lock = async || client.post(&NODES, &[&node, "turn"], &Query::new()).await;
+    let mut last_reason = String::new();
     loop {
         let TurnView { may_go, reason } =
-            request_lock(client, &node, || expired_wait().is_none()).await?;
+            decode(&with_retries(request_lock, has_time).await?.body)?;
         if may_go {
             note(&format!("{node} may be stopped: {reason}"));
             return Ok(Verdict::Good);
@@ -67,17 +70,16 @@ pub(super) async fn run(args: &RestartLockArgs, client: &Client) -> Result<Verdi
     }
 }
 
-/// Asks for the lock. The restart of another node can interrupt a request, and Kubernetes stops a pod as soon as its
+/// Sends a request. The restart of another node can interrupt it, and Kubernetes stops a pod as soon as its
 /// `preStop` hook fails, so temporary errors are retried.
-async fn request_lock(
-    client: &Client,
-    node: &str,
+async fn with_retries<T>(
+    send: impl AsyncFn() -> Result<T, CliError>,
     has_time: impl Fn() -> bool,
-) -> Result<TurnView, CliError> {
+) -> Result<T, CliError> {
     let mut failures = 0;
     loop {
-        let error = match client.post(&NODES, &[node, "turn"], &Query::new()).await {
-            Ok(response) => return decode(&response.body),
+        let error = match send().await {
+            Ok(response) => return Ok(response),
             Err(error) => error,
         };
         failures += 1;
@@ -85,7 +87,7 @@ async fn request_lock(
             return Err(error);
         }
         if failures == 1 {
-            note("the request for the restart lock failed; retrying");
+            note("a request failed; retrying");
         }
         sleep(POLL_INTERVAL).await;
     }

@@ -35,3 +35,11 @@ fn retries_stop_at_the_time_limit() {
     let run = grants_after(&[503; 2]).run(&[&COMMAND[..], &["--wait", "1s"]].concat());
     assert_eq!(run.code, 1, "{run:?}");
 }
+
+#[test]
+fn lookup_of_the_local_node_is_retried() {
+    let responses = [504, 403].map(|status| ("/api/v1/cluster".to_owned(), Canned::empty(status)));
+    let node = Server::start(responses.into());
+    let run = node.run(&["cluster", "wait-to-restart"]);
+    assert_eq!((run.code, node.requests().len()), (1, 2), "{run:?}");
+}
