@@ -13,7 +13,7 @@ use crate::{
     names,
 };
 
-/// With [`MAX_METRICS`] each and ten calls per second, a round takes less than the default five minutes.
+/// With `MAX_METRICS` each and ten calls per second, a round takes less than the default five minutes.
 pub const MAX_SERVICES: usize = 200;
 const MAX_METRICS: usize = 10;
 /// CloudWatch's limit, the highest of the three providers.
