@@ -25,6 +25,8 @@ use crate::{
 pub(super) const MAX_WINDOWS: usize = 10_000;
 /// A resource with an interval up to this needs no extra check when its maintenance ends.
 const SHORT_INTERVAL: Millis = Millis::from_secs(10);
+/// From this rules version on, a check that is running when maintenance ends is discarded, whatever its interval.
+const RUNNING_CHECK_RULES: u32 = 8;
 /// A shard's limit is higher, so that all of `meta`'s windows fit next to those that `meta` has evicted.
 const MAX_WINDOWS_PER_SHARD: usize = 2 * MAX_WINDOWS;
 
@@ -244,7 +246,7 @@ pub(super) fn refresh(context: &mut Context<'_>, resource: Arc<Resource>) -> Arc
     };
     // With a new schedule, the first check is not hours away, and a resumed resource is not stale before it.
     let checks_soon =
-        was_paused || input == Input::MaintenanceOver && resource.spec.interval > SHORT_INTERVAL;
+        was_paused || input == Input::MaintenanceOver && needs_new_schedule(context, &resource);
     let previous = FilterFields::of(&resource);
     if checks_soon {
         register::start_epoch(context, &mut resource);
@@ -256,4 +258,11 @@ pub(super) fn refresh(context: &mut Context<'_>, resource: Arc<Resource>) -> Arc
         changes::record(context, ChangeKind::Declared, &row, Some(previous), None);
     }
     row
+}
+
+/// A check that began during maintenance may have seen the planned outage. A new schedule rejects its result.
+fn needs_new_schedule(context: &Context<'_>, resource: &Resource) -> bool {
+    let ledger = &resource.state.ledger;
+    let is_running = ledger.next() < ledger.epoch().first_at_or_after(context.now());
+    resource.spec.interval > SHORT_INTERVAL || is_running && context.rules() >= RUNNING_CHECK_RULES
 }

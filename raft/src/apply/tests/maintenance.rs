@@ -162,3 +162,32 @@ fn a_resumed_push_check_gets_a_new_deadline() {
     assert_eq!(log.resource("a").state.heard.0, 90_000);
     assert!(log.resource("a").awaits_first_report());
 }
+
+#[test]
+fn a_check_that_began_during_maintenance_is_discarded_from_rules_8_on() {
+    for (rules, status) in [(7, HealthStatus::Critical), (8, HealthStatus::Maintenance)] {
+        let mut log = Harness::bootstrapped();
+        log.apply(Command::RaiseRules(rules));
+        log.declare("a");
+        log.redeclare("a", |spec| spec.policy.failures = 1);
+        let epoch = *log.resource("a").state.ledger.epoch();
+        log.at(epoch.due(0).0).result("a", Outcome::passed());
+        adopt(&mut log, "work", 1, (&["a"], 0));
+
+        let began = epoch.due(1).0;
+        let failure = ReportBody::Result {
+            outcome: Outcome::critical("being deployed"),
+            metrics: Default::default(),
+            observed_at: log.state.head.wall,
+        };
+        let report = log.report_of("a", began, failure);
+        let end = Command::AdoptMaintenance { name: "work".to_owned(), version: 2, window: None };
+        log.at(began + 100).apply(end);
+        log.at(began + 200).apply(Command::Observe(vec![report]));
+        assert_eq!(log.status("a"), status, "rules {rules}");
+
+        let ledger = log.resource("a").state.ledger.clone();
+        log.at(ledger.epoch().due(ledger.next()).0).result("a", Outcome::critical("still down"));
+        assert_eq!(log.status("a"), HealthStatus::Critical, "a later check counts");
+    }
+}
