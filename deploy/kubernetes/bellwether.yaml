@@ -97,6 +97,25 @@ data:
     tls:
       ca_file: /etc/bellwether-certs/ca.pem
 ---
+# For users' own Jobs and scripts that read it, as with the chart of 0.3.0.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: bellwether-declarations
+  namespace: bellwether
+  labels:
+    app.kubernetes.io/name: bellwether
+    app.kubernetes.io/instance: bellwether
+    app.kubernetes.io/version: "0.4.0"
+  annotations:
+    argocd.argoproj.io/sync-options: ServerSideApply=true
+    kubernetes.io/description: A copy of the declarations. The nodes read only bellwether-files.
+data:
+  declarations.yaml: |
+    sources:
+    - kubernetes:
+        name: here
+---
 # Protects installations that render the chart without `lookup`. The API server rejects a change to this object, and
 # Argo CD then applies no later wave. Later charts must render the same `data`.
 apiVersion: v1

@@ -60,6 +60,10 @@ findings:
 # Anyone who can create such an object there can then obtain those Secrets.
 secretNamespaces: []
 
+# Roles and their bindings are named NAME.NAMESPACE. This adds copies named NAME, which only one release of that name can
+# have. `auto` adds those whose names are free; under `helm template` and Argo CD, only in the namespace `bellwether`.
+shortRoleNames: auto
+
 # `resources`, `sources`, `templates`, `defaults` and `alerts`, as in a configuration file. The nodes load changes without
 # a restart. Entries that are no longer listed here are removed. They are trusted like `config`, so they may name files
 # and SQL queries.

@@ -16,3 +16,8 @@ firstSet: {{ (lookup "v1" "ConfigMap" $namespace (printf "%s-fixed-at-installati
 config: {{ dig "data" "bellwether.yaml" "" . | fromYaml | toJson }}
 {{- end }}
 {{- end }}
+
+{{/* An existing ConfigMap, role or binding, likewise. Takes `root`, `kind`, `namespace` and `name`. */}}
+{{- define "bellwether.object" -}}
+{{ lookup (eq .kind "ConfigMap" | ternary "v1" "rbac.authorization.k8s.io/v1") .kind .namespace .name | toYaml }}
+{{- end }}

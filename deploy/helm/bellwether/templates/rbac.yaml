@@ -8,11 +8,9 @@ metadata:
   annotations: {{- toYaml . | nindent 4 }}
   {{- end }}
 {{- if .Values.kubernetes.name }}
-{{- /* These objects are outside the release's namespace, so their names include it. A namespace has no dots. */}}
-{{- $role := printf "%s.%s" $name .Release.Namespace }}
-{{- $secretsRole := printf "%s-secrets.%s" $name .Release.Namespace }}
-{{- /* Within one wave, Argo CD would prune the roles of 0.3.0, which have other names, before it creates these. */}}
+{{- /* Within one wave, Argo CD would prune roles with short names before it creates their replacements. */}}
 {{- $wave := `{ argocd.argoproj.io/sync-wave: "-1" }` }}
+{{- range $role := include "bellwether.roleNames" (dict "root" $ "name" $name "namespace" "") | fromYamlArray }}
 ---
 # Read-only access, without Secrets, ConfigMaps or logs. If a permission is missing, `bellwether source list` names it and
 # the remaining resources are still monitored.
@@ -52,7 +50,7 @@ rules:
   - apiGroups: [metrics.k8s.io]
     resources: [nodes, pods]
     verbs: [list]
-  {{- if .Values.kubernetes.metrics }}
+  {{- if $.Values.kubernetes.metrics }}
   # The other kinds that have `kube_*` series, and the metrics of kubelets and cAdvisor.
   - apiGroups: [""]
     resources: [persistentvolumes, endpoints]
@@ -70,23 +68,38 @@ rules:
     resources: [nodes/metrics]
     verbs: [get]
   {{- end }}
-  {{- if .Values.kubernetes.custom_resources }}
+  {{- if $.Values.kubernetes.custom_resources }}
   - apiGroups: [bellwether.dev]
     resources: [checks, maintenancewindows]
     verbs: [list]
   {{- end }}
-  {{- if .Values.kubernetes.write_status }}
-  {{- if not .Values.kubernetes.custom_resources }}{{ fail "kubernetes.write_status needs kubernetes.custom_resources" }}{{ end }}
+  {{- if $.Values.kubernetes.write_status }}
+  {{- if not $.Values.kubernetes.custom_resources }}{{ fail "kubernetes.write_status needs kubernetes.custom_resources" }}{{ end }}
   # The only permission to write.
   - apiGroups: [bellwether.dev]
     resources: [checks/status, maintenancewindows/status]
     verbs: [patch]
   {{- end }}
-  {{- if .Values.kubernetes.prometheus_operator }}
+  {{- if $.Values.kubernetes.prometheus_operator }}
   - apiGroups: [monitoring.coreos.com]
     resources: [servicemonitors, podmonitors, probes, prometheusrules]
     verbs: [list]
   {{- end }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: {{ $role }}
+  annotations: {{ $wave }}
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: {{ $role }}
+subjects:
+  - kind: ServiceAccount
+    name: {{ $name }}
+    namespace: {{ $.Release.Namespace }}
+{{- end }}
 {{- if (.Values.findings).enabled }}
 {{- $findingsRole := printf "%s-findings.%s" $name .Release.Namespace }}
 ---
@@ -125,15 +138,16 @@ subjects:
     name: {{ $name }}
     namespace: {{ .Release.Namespace }}
 {{- end }}
-{{- range .Values.secretNamespaces }}
+{{- range $namespace := .Values.secretNamespaces }}
 {{- if eq . $.Release.Namespace }}{{ fail "secretNamespaces must not include the release's namespace, which has the nodes' keys" }}{{ end }}
+{{- range $role := include "bellwether.roleNames" (dict "root" $ "name" (printf "%s-secrets" $name) "namespace" $namespace) | fromYamlArray }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
-  name: {{ $secretsRole }}
+  name: {{ $role }}
   annotations: {{ $wave }}
-  namespace: {{ quote . }}
+  namespace: {{ quote $namespace }}
 rules:
   - apiGroups: [""]
     resources: [secrets, configmaps]
@@ -142,32 +156,20 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
-  name: {{ $secretsRole }}
+  name: {{ $role }}
   annotations: {{ $wave }}
-  namespace: {{ quote . }}
+  namespace: {{ quote $namespace }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
-  name: {{ $secretsRole }}
+  name: {{ $role }}
 subjects:
   - kind: ServiceAccount
     name: {{ $name }}
     namespace: {{ $.Release.Namespace }}
 {{- end }}
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRoleBinding
-metadata:
-  name: {{ $role }}
-  annotations: {{ $wave }}
-roleRef:
-  apiGroup: rbac.authorization.k8s.io
-  kind: ClusterRole
-  name: {{ $role }}
-subjects:
-  - kind: ServiceAccount
-    name: {{ $name }}
-    namespace: {{ .Release.Namespace }}
+{{- end }}
+{{- range $role := include "bellwether.roleNames" (dict "root" $ "name" $name "namespace" "kube-system") | fromYamlArray }}
 ---
 # Leader election leases, which show whether the controller manager and the scheduler are running.
 apiVersion: rbac.authorization.k8s.io/v1
@@ -195,5 +197,6 @@ roleRef:
 subjects:
   - kind: ServiceAccount
     name: {{ $name }}
-    namespace: {{ .Release.Namespace }}
+    namespace: {{ $.Release.Namespace }}
+{{- end }}
 {{- end }}
