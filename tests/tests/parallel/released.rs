@@ -4,8 +4,10 @@
 //! runs under libfaketime with its clock set relative to the fixture's date, never to today's.
 
 mod agents;
+mod incidents;
 mod interface;
 mod keys;
+mod queues;
 mod records;
 mod sources;
 mod stored;
@@ -43,17 +45,20 @@ fn unpack(archive: &str, to: &Path) -> Result<()> {
 
 /// A node on a copy of a released data directory.
 struct Fixture {
+    /// The directory in `tests/released/`.
+    name: &'static str,
     node: Node,
     client: Client,
     expected: Value,
     /// Environment that sets the clock of a process.
     clock: [(&'static str, String); 4],
-    _webhook: Receiver,
+    /// The receiver `ops`.
+    webhook: Receiver,
 }
 
 impl Fixture {
     /// Prepares a node whose clock starts `downtime` seconds after the fixture was made. `None` without libfaketime.
-    fn prepare(name: &str, downtime: i64) -> Result<Option<Self>> {
+    fn prepare(name: &'static str, downtime: i64) -> Result<Option<Self>> {
         let Some(library) = faketime::library() else {
             writeln!(std::io::stderr(), "skipped: released: libfaketime is not installed")?;
             return Ok(None);
@@ -80,18 +85,30 @@ impl Fixture {
         let admin = expected["bearers"]["admin all"].as_str();
         configure(&node, name, admin.is_some(), &webhook)?;
         let client = admin.map_or(Ok(node.client()), |token| node.client().with_token(token))?;
-        Ok(Some(Self { node, client, expected, clock, _webhook: webhook }))
+        Ok(Some(Self { name, node, client, expected, clock, webhook }))
     }
 
     async fn get(&self, path: &str) -> Result<Value> {
         Ok(self.client.get(path).await?.success()?.json())
     }
 
+    /// Returns a client with one of the fixture's tokens.
+    fn client_of(&self, bearer: &str) -> Result<Client> {
+        let token = self.expected["bearers"][bearer].as_str();
+        self.node.client().with_token(token.with_context(|| format!("no token {bearer}"))?)
+    }
+
+    /// Replaces a placeholder in the node's configuration.
+    fn fill_in(&self, placeholder: &str, value: &str) -> Result<()> {
+        let configuration = fs::read_to_string(self.node.config_file())?;
+        Ok(fs::write(self.node.config_file(), configuration.replace(placeholder, value))?)
+    }
+
     /// Replaces the data directory with one that is restored from the fixture's backup.
-    fn restore(&self, name: &str) -> Result<()> {
+    fn restore(&self) -> Result<()> {
         fs::remove_dir_all(self.node.data_dir())?;
         fs::remove_file(self.node.events_file())?;
-        unpack(&format!("{name}/backup.tar.gz"), self.node.dir())?;
+        unpack(&format!("{}/backup.tar.gz", self.name), self.node.dir())?;
         let mut command = self.node.command();
         command.args(["backup", "restore", "backup", "--config"]).arg(self.node.config_file());
         let output = command.envs(self.clock.clone()).output()?;
@@ -109,7 +126,8 @@ fn configure(node: &Node, name: &str, has_auth: bool, webhook: &Receiver) -> Res
     );
     let lines =
         previous.lines().map(|line| if line.starts_with("listen:") { &listen } else { line });
-    let text = lines.chain(has_auth.then_some("auth: {}")).collect::<Vec<_>>().join("\n");
+    let needs_auth = has_auth && !previous.contains("\nauth:");
+    let text = lines.chain(needs_auth.then_some("auth: {}")).collect::<Vec<_>>().join("\n");
     fs::write(node.config_file(), text.replace("{DIR}", &node.disk().display().to_string()))?;
     let routes_file = node.disk().join("alertmanager.yml");
     if routes_file.exists() {
@@ -162,7 +180,7 @@ async fn data_of_0_2_0_opens_unchanged_and_sequences_continue() -> Result<()> {
 async fn a_backup_of_0_2_0_is_restored() -> Result<()> {
     let name = "0.2.0-stopped";
     let Some(mut fixture) = Fixture::prepare(name, MINUTE)? else { return Ok(()) };
-    fixture.restore(name)?;
+    fixture.restore()?;
     fixture.node.launch().await?;
     // A restore begins a new cluster incarnation, which is part of event ids. Backups of 0.2.0 hold no samples.
     fixture.check_events(&["id", "event_id", "clusterincarnation"]).await?;
@@ -184,25 +202,38 @@ async fn data_of_0_2_0_without_an_expiry_survives_a_year_of_downtime() -> Result
 
 #[tokio::test]
 async fn data_of_0_3_0_opens_unchanged_and_sequences_continue() -> Result<()> {
-    for name in ["0.3.0-stopped", "0.3.0-killed"] {
-        let Some(mut fixture) = Fixture::prepare(name, MINUTE)? else { return Ok(()) };
-        fixture.node.launch().await?;
-        let checked = async {
-            fixture.check_events(&[]).await?;
-            fixture.check_queries().await?;
-            fixture.check_routes().await?;
-            fixture.check_replicated_state().await
-        };
-        checked.await.context(name)?;
-    }
-    Ok(())
+    check_data("0.3.0-stopped").await.context("stopped")?;
+    check_data("0.3.0-killed").await.context("killed")
 }
 
 #[tokio::test]
 async fn a_backup_of_0_3_0_is_restored_with_its_samples() -> Result<()> {
-    let name = "0.3.0-stopped";
+    check_backup("0.3.0-stopped").await
+}
+
+#[tokio::test]
+async fn data_of_0_4_0_opens_unchanged_and_sequences_continue() -> Result<()> {
+    check_data("0.4.0-stopped").await.context("stopped")?;
+    check_data("0.4.0-killed").await.context("killed")
+}
+
+#[tokio::test]
+async fn a_backup_of_0_4_0_is_restored_with_its_samples() -> Result<()> {
+    check_backup("0.4.0-stopped").await
+}
+
+async fn check_data(name: &'static str) -> Result<()> {
     let Some(mut fixture) = Fixture::prepare(name, MINUTE)? else { return Ok(()) };
-    fixture.restore(name)?;
+    fixture.node.launch().await?;
+    fixture.check_events(&[]).await?;
+    fixture.check_queries().await?;
+    fixture.check_routes().await?;
+    fixture.check_replicated_state().await
+}
+
+async fn check_backup(name: &'static str) -> Result<()> {
+    let Some(mut fixture) = Fixture::prepare(name, MINUTE)? else { return Ok(()) };
+    fixture.restore()?;
     fixture.node.launch().await?;
     fixture.check_events(&["id", "event_id", "clusterincarnation"]).await?;
     fixture.check_queries().await?;

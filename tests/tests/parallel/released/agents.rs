@@ -1,4 +1,4 @@
-//! Runs the current agent on the data directories and with the token of agents of 0.3.0.
+//! Runs the current agent on the data directories and with the token of released agents.
 
 use std::fs;
 
@@ -8,14 +8,13 @@ use serde_json::json;
 
 use super::{
     Fixture,
-    records::NAME,
     stored::{TIMEOUT, find, same},
     unpack,
 };
 
 /// The agent's Redis server reported this number only after the node had stopped, so it is only in the spool.
 const SPOOLED_VALUE: &str = "777";
-/// One query for each kind of record in a spool: the metrics of a result, and labelled series.
+/// One query for each kind of record in a spool of 0.3.0: the metrics of a result, and labelled series.
 const SPOOLED_QUERIES: [&str; 2] = [
     "max(max_over_time(bellwether_resource_connections[1h]))",
     "max(max_over_time(redis_db_keys[1h]))",
@@ -28,6 +27,12 @@ impl Fixture {
         for query in SPOOLED_QUERIES {
             ensure!(self.query(query).await? != SPOOLED_VALUE, "the node already has {query}");
         }
+        // From 0.4.0 on, the fixture has the release's responses after it had received the spool.
+        let delivered = self.recorded("spooled")?;
+        for recorded in &delivered {
+            let now = self.get(&recorded.path).await?;
+            ensure!(same(&recorded.response, &now, &[]).is_err(), "the node already has {now}");
+        }
         let agent = self.start_released_agent("web1")?;
         self.connected(&agent).await?;
         for query in SPOOLED_QUERIES {
@@ -36,7 +41,7 @@ impl Fixture {
             })
             .await?;
         }
-        Ok(())
+        self.check_recorded(&delivered).await
     }
 
     /// Without its record, the agent would be told that it is not enrolled.
@@ -56,13 +61,15 @@ impl Fixture {
         for (variable, value) in &self.clock {
             agent.launcher.set(variable, value);
         }
+        // Findings would run the machine's package manager.
+        agent.launcher.set("PATH", "/nonexistent");
         Ok(agent)
     }
 
     fn start_released_agent(&self, name: &str) -> Result<Agent> {
         let mut agent = self.prepare_agent(name)?;
         agent.token = None;
-        unpack(&format!("{NAME}/agents.tar.gz"), agent.dir())?;
+        unpack(&format!("{}/agents.tar.gz", self.name), agent.dir())?;
         fs::rename(agent.dir().join(name), agent.data_dir())?;
         agent.start()?;
         Ok(agent)

@@ -17,7 +17,7 @@ use model::{CheckSpec, check::RunsOn};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-const VERSIONS: [&str; 2] = ["0.2.0", "0.3.0"];
+const VERSIONS: [&str; 3] = ["0.2.0", "0.3.0", "0.4.0"];
 /// The flags that have a new name, and that the help no longer lists.
 const HIDDEN_FLAGS: [&str; 3] =
     ["bellwether notify add --match", "bellwether query --range", "bellwether route test --past"];

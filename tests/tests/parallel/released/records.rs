@@ -1,19 +1,19 @@
-//! Every kind of record that 0.3.0 wrote to the replicated key-value store is still understood.
+//! Every kind of record that a release wrote to the replicated state is still understood.
 //!
 //! A node skips a record that it cannot decode, so each check looks for an effect that only the record can have.
 
 use anyhow::{Context, Result, ensure};
-use bellwether_tests::eventually;
+use bellwether_tests::{Method, eventually};
+use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::{
     Fixture, MINUTE,
-    keys::Store,
+    keys::{ADDED_IN_0_4_0, Store},
     sources::Mocks,
-    stored::{TIMEOUT, find, same},
+    stored::{TIMEOUT, find, items, same, starts_with},
 };
 
-pub(super) const NAME: &str = "0.3.0-records";
 /// Longer than the fixture's `history.late`, so that the agent's spool needs `backlog-day/`, and shorter than the ten
 /// minutes after which that record is renewed.
 const DOWNTIME: i64 = 2 * MINUTE;
@@ -33,31 +33,99 @@ const ROUTES: [(&str, &str); 11] = [
     ("status/", "/api/v1/status-pages"),
 ];
 
+/// The fields that change while a node runs: log positions, an alert's lease, a finding's freshness, and timelines.
+const VOLATILE: [&str; 7] =
+    ["revision", "term", "endsAt", "updatedAt", "last_seen", "stale", "timeline"];
+
+/// A response of the release that shows some of its records.
+#[derive(Deserialize)]
+pub(super) struct Recorded {
+    /// The key prefixes or kinds, for the message of a failure.
+    records: String,
+    /// The name of the caller's token.
+    bearer: String,
+    pub(super) path: String,
+    pub(super) response: Value,
+}
+
+/// The origin of the node's data directory.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Origin {
+    Data,
+    Backup,
+}
+
 #[tokio::test]
 async fn every_record_in_data_of_0_3_0_is_understood() -> Result<()> {
-    let Some(mut fixture) = Fixture::prepare(NAME, DOWNTIME)? else { return Ok(()) };
-    let _mocks = Mocks::start(&fixture).await?;
-    fixture.check_every_record().await
+    check_0_3_0(Origin::Data).await
 }
 
 #[tokio::test]
 async fn every_record_in_a_backup_of_0_3_0_is_understood() -> Result<()> {
-    let Some(mut fixture) = Fixture::prepare(NAME, DOWNTIME)? else { return Ok(()) };
+    check_0_3_0(Origin::Backup).await
+}
+
+#[tokio::test]
+async fn every_record_in_data_of_0_4_0_is_understood() -> Result<()> {
+    check_0_4_0(Origin::Data).await
+}
+
+#[tokio::test]
+async fn every_record_in_a_backup_of_0_4_0_is_understood() -> Result<()> {
+    check_0_4_0(Origin::Backup).await
+}
+
+async fn check_0_3_0(origin: Origin) -> Result<()> {
+    let Some(mut fixture) = Fixture::prepare("0.3.0-records", DOWNTIME)? else { return Ok(()) };
     let _mocks = Mocks::start(&fixture).await?;
-    fixture.restore(NAME)?;
-    fixture.check_every_record().await
+    let before = fixture.launch_from(origin).await?;
+    before.check_prefixes(&[])?;
+    fixture.check_common_records().await?;
+    // The record already covers the agent's spool.
+    fixture.stop_and_compare(&before, &["backlog-day/"]).await
+}
+
+async fn check_0_4_0(origin: Origin) -> Result<()> {
+    let Some(mut fixture) = Fixture::prepare("0.4.0-records", DOWNTIME)? else { return Ok(()) };
+    let mocks = Mocks::start(&fixture).await?;
+    let before = fixture.launch_from(origin).await?;
+    before.check_prefixes(&ADDED_IN_0_4_0)?;
+    fixture.check_common_records().await?;
+    let responses = fixture.recorded("records")?;
+    ensure!(!responses.is_empty(), "the fixture has no responses");
+    fixture.check_recorded(&responses).await?;
+    // A restore begins a new cluster incarnation, which is part of event ids.
+    fixture.check_events(&["id", "event_id", "clusterincarnation"]).await?;
+    fixture.check_evidence().await.context("finding-day/ and backup/day/")?;
+    // This decodes `request-day/`, although only a cloud source's bill would make it visible.
+    fixture.get("/api/v1/cost/statement").await?;
+    fixture.check_password().await.context("user/")?;
+    fixture.check_retried_request().await.context("Request")?;
+    fixture.check_external_period(&mocks).await.context("external-history")?;
+    fixture.check_incidents_continue().await?;
+    // No backup is due, and there is no new rollout.
+    fixture.stop_and_compare(&before, &["backlog-day/", "backup/scheduled", "change-cursor/"]).await
 }
 
 impl Fixture {
-    async fn check_every_record(&mut self) -> Result<()> {
-        let before = Store::read(&self.node.data_dir())?;
-        before.check_prefixes()?;
+    /// Starts the node, and returns the records that it started with.
+    async fn launch_from(&mut self, origin: Origin) -> Result<Store> {
+        if origin == Origin::Backup {
+            self.restore()?;
+        }
+        let records = Store::read(&self.node.data_dir())?;
         self.node.launch().await?;
+        Ok(records)
+    }
 
+    /// Checks the records that every release since 0.3.0 has.
+    async fn check_common_records(&self) -> Result<()> {
         self.check_queued_request().await.context("note/")?;
         for (records, path) in ROUTES {
-            // Ports are scanned again, and the new address of the webhook is notified again.
-            self.check_route(path, &["open_since", "timeline"]).await.context(records)?;
+            // Ports are scanned again, the new address of the webhook is notified again, and files have new paths.
+            self.check_route(path, &["open_since", "timeline", "declared_in"])
+                .await
+                .context(records)?;
         }
         self.check_alert().await.context("alert/")?;
         self.check_acknowledge_link().await.context("group/ and head")?;
@@ -70,14 +138,70 @@ impl Fixture {
         self.check_enrolled_agent().await.context("agents/enrolled/ and agents/identity")?;
         self.check_revoked_agent().await.context("agents/revoked/")?;
         self.check_enrolment_token().await.context("agents/token/")?;
-        self.check_derived_objects().await.context("custom/")?;
+        self.check_derived_objects().await.context("custom/")
+    }
 
+    /// Checks that the node skipped no record, and had no reason to write those under the `unchanged` prefixes again.
+    async fn stop_and_compare(&mut self, before: &Store, unchanged: &[&str]) -> Result<()> {
+        let skipped = self.client.metric("bellwether_undecodable_records_total").await?;
+        ensure!(skipped == 0.0, "{skipped} records could not be decoded");
         self.node.terminate(TIMEOUT).await?;
         let after = Store::read(&self.node.data_dir())?;
-        ensure!(
-            after.values("backlog-day/") == before.values("backlog-day/"),
-            "backlog-day/ was written again, although it already covered the agent's spool"
-        );
+        for prefix in unchanged {
+            ensure!(after.values(prefix) == before.values(prefix), "{prefix} was written again");
+        }
+        Ok(())
+    }
+
+    /// Returns a list of `expected.json.gz`. Fixtures before 0.4.0 have none.
+    pub(super) fn recorded(&self, list: &str) -> Result<Vec<Recorded>> {
+        Ok(Option::deserialize(&self.expected[list])?.unwrap_or_default())
+    }
+
+    pub(super) async fn check_recorded(&self, responses: &[Recorded]) -> Result<()> {
+        for Recorded { records, bearer, path, response } in responses {
+            let client = self.client_of(bearer)?;
+            eventually(&format!("{path} shows {records}"), TIMEOUT, || async {
+                let now = client.get(path).await?.success()?.json();
+                if let Some(timeline) = response["timeline"].as_array() {
+                    // A repeated entry is counted instead of appended.
+                    starts_with(timeline, &now["timeline"], &["times"]).context("timeline")?;
+                }
+                same(response, &now, &VOLATILE)
+            })
+            .await?;
+        }
+        Ok(())
+    }
+
+    /// The period is the day before the last backup, so only the daily records describe it.
+    async fn check_evidence(&self) -> Result<()> {
+        let period = "from=2027-01-01T00:00:00Z&to=2027-01-01T23:59:59Z";
+        let report = self.get(&format!("/api/v1/findings/report?format=json&{period}")).await?;
+        let topics = items(&report["topics"])?;
+        for wanted in [
+            json!({"id": "pod-security-baseline", "result": "fail"}),
+            json!({"id": "backups", "result": "pass"}),
+        ] {
+            let has_it =
+                |topic: &Value| find(&topic["evidence"], &wanted, &["id", "result"]).is_ok();
+            ensure!(topics.iter().any(has_it), "{wanted} is missing from {report}");
+        }
+        Ok(())
+    }
+
+    async fn check_password(&self) -> Result<()> {
+        let body = json!({"name": "ann", "password": self.expected["password"]}).to_string();
+        let anonymous = self.node.client();
+        anonymous.send(Method::POST, "/auth/password", &[], Some(body)).await?.success().map(drop)
+    }
+
+    /// The resource exists, so only the stored outcome can say that this request created it.
+    async fn check_retried_request(&self) -> Result<()> {
+        let declaration = &self.expected["request"];
+        let status =
+            self.client.put("service:retried", declaration, "before-upgrade").await?.status;
+        ensure!(status == 201, "the retry got {status}");
         Ok(())
     }
 
@@ -87,9 +211,10 @@ impl Fixture {
         Ok(response["data"]["result"][0]["value"][1].clone())
     }
 
-    /// This alert was posted while 0.3.0 was stopping, so it exists only as a request for the next leader.
+    /// This alert was posted while the release was stopping, so it exists only as a request for the next leader.
     async fn check_queued_request(&self) -> Result<()> {
-        let posted = json!([{"annotations": {"summary": "Queued in 0.3.0"}}]);
+        let version = self.name.trim_end_matches("-records");
+        let posted = json!([{"annotations": {"summary": format!("Queued in {version}")}}]);
         eventually("the queued alert fires", TIMEOUT, || async {
             same(&posted, &self.get("/api/v2/alerts?filter=alertname%3DQueued").await?, &[])
         })
@@ -131,7 +256,7 @@ impl Fixture {
         .await
     }
 
-    /// 0.3.0 accepted the deletion, but the fixture's files of samples still have both series.
+    /// The release accepted the deletion, but the fixture's files of samples still have both series.
     async fn check_deletion(&self) -> Result<()> {
         eventually("only the deleted series is gone", TIMEOUT, || async {
             same(&json!("2"), &self.query("last_over_time(fixture_retained[1h])").await?, &[])?;

@@ -1,8 +1,8 @@
-//! The records of the `kafka` and `kubernetes` sources, and mocks that let a node use them but not create them again.
+//! The records of the `kafka` and `kubernetes` sources and of the external store, and mocks that let a node use them
+//! but not create them again.
 
 use std::{
     collections::BTreeMap,
-    fs,
     net::{Ipv4Addr, SocketAddr},
 };
 
@@ -36,6 +36,7 @@ pub(super) struct Mocks {
     _kafka: AbortOnDropHandle<()>,
     _kubernetes: Receiver,
     _pod: Receiver,
+    store: Receiver,
 }
 
 impl Mocks {
@@ -46,10 +47,9 @@ impl Mocks {
         let pod_address = pod.url.trim_start_matches("http://").parse()?;
         let kubernetes = Receiver::listen(loopback, move |call| list(&call.path, pod_address))?;
         let broker = TcpListener::bind((loopback, 0)).await?;
-        let configuration = fs::read_to_string(fixture.node.config_file())?
-            .replace("{KAFKA}", &broker.local_addr()?.to_string())
-            .replace("{KUBERNETES}", &kubernetes.url);
-        fs::write(fixture.node.config_file(), configuration)?;
+        fixture.fill_in("{KAFKA}", &broker.local_addr()?.to_string())?;
+        fixture.fill_in("{KUBERNETES}", &kubernetes.url)?;
+        let store = fixture.start_store()?;
 
         let recording: Recording = serde_json::from_value(fixture.expected["kafka"].clone())?;
         let kafka = tokio::spawn(async move {
@@ -58,12 +58,36 @@ impl Mocks {
                 connections.spawn(replay(stream, recording.clone()));
             }
         });
-        Ok(Self { _kafka: AbortOnDropHandle::new(kafka), _kubernetes: kubernetes, _pod: pod })
+        Ok(Self {
+            _kafka: AbortOnDropHandle::new(kafka),
+            _kubernetes: kubernetes,
+            _pod: pod,
+            store,
+        })
     }
 }
 
 impl Fixture {
-    /// The source was CRITICAL when 0.3.0 stopped. The mock has no messages and does not list offsets, so only the
+    /// Starts an external store that accepts every write and has no series.
+    pub(super) fn start_store(&self) -> Result<Receiver> {
+        let empty = json!({"status": "success", "data": {"resultType": "matrix", "result": []}});
+        let respond = move |_: &_| Reply::of(200, &empty.to_string());
+        let store = Receiver::listen(Ipv4Addr::LOCALHOST.into(), respond)?;
+        self.fill_in("{STORE}", &store.url)?;
+        Ok(store)
+    }
+
+    /// Only the record says that the samples of this time are in the store.
+    pub(super) async fn check_external_period(&self, mocks: &Mocks) -> Result<()> {
+        let time = &self.expected["external_at"];
+        self.get(&format!("/api/v1/query?query=fixture_external[1m]&time={time}")).await?;
+        let calls = mocks.store.calls("/api/v1/query");
+        let mut bodies = calls.iter().map(|call| String::from_utf8_lossy(&call.bytes));
+        ensure!(bodies.any(|body| body.contains("fixture_external")), "the store got {calls:?}");
+        Ok(())
+    }
+
+    /// The source was CRITICAL when the release stopped. The mock has no messages and does not list offsets, so only the
     /// checkpoint can provide the offset and the count.
     pub(super) async fn check_checkpoint(&self) -> Result<()> {
         let resumed =

@@ -4,11 +4,14 @@ use std::{fs, time::Duration};
 
 use anyhow::{Context, Result, bail, ensure};
 use bellwether_tests::{Method, eventually};
+use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use super::Fixture;
 
 pub(super) const TIMEOUT: Duration = Duration::from_secs(30);
+/// A node dates missed checks by its latest readings of two clocks, which rounding or preemption can set apart.
+const MAX_SPAN_SHIFT: Duration = Duration::from_millis(500);
 
 /// Fails unless `now` equals `old`, apart from added fields and the `ignored` keys at any depth.
 pub(super) fn same(old: &Value, now: &Value, ignored: &[&str]) -> Result<()> {
@@ -27,9 +30,23 @@ pub(super) fn same(old: &Value, now: &Value, ignored: &[&str]) -> Result<()> {
 }
 
 /// Like [`same`], for a list that may have been appended to.
-fn starts_with(old: &[Value], now: &Value, ignored: &[&str]) -> Result<()> {
+pub(super) fn starts_with(old: &[Value], now: &Value, ignored: &[&str]) -> Result<()> {
     let mut items = old.iter().enumerate();
     items.try_for_each(|(n, old)| same(old, &now[n], ignored).with_context(|| format!("item {n}")))
+}
+
+/// Like [`same`], for a span of an uptime timeline. One that was still open has a later end now.
+fn same_span(old: &Value, now: &Value, is_open: bool) -> Result<()> {
+    let ends: &[&str] = if is_open { &["from"] } else { &["from", "to"] };
+    for end in ends {
+        let was: Timestamp = old[end].as_str().context("no time")?.parse()?;
+        let is: Timestamp = now[end].as_str().context("it is missing")?.parse()?;
+        ensure!(
+            is.duration_since(was).unsigned_abs() <= MAX_SPAN_SHIFT,
+            "{end}: was {was}, is {is}"
+        );
+    }
+    same(old, now, &["from", "to", "duration_seconds"])
 }
 
 /// An empty list is an error, because a comparison with it could not fail.
@@ -79,8 +96,8 @@ impl Fixture {
 
     pub(super) async fn check_routes(&self) -> Result<()> {
         for (path, _) in self.by_name("routes")? {
-            // The webhook has a new address, to which earlier deliveries do not apply.
-            self.check_route(path, &["last_success"]).await?;
+            // The webhook has a new address, to which earlier deliveries do not apply, and files have new paths.
+            self.check_route(path, &["last_success", "declared_in"]).await?;
         }
         Ok(())
     }
@@ -145,9 +162,8 @@ impl Fixture {
     pub(super) async fn check_tokens(&self) -> Result<()> {
         let tokens = &self.expected["tokens"];
         same(tokens, &self.get("/api/v1/tokens").await?, &[])?;
-        for (name, secret) in self.by_name("bearers")? {
-            let client = self.node.client().with_token(secret.as_str().context("no token")?)?;
-            let me = client.get("/api/v1/me").await?;
+        for (name, _) in self.by_name("bearers")? {
+            let me = self.client_of(name)?.get("/api/v1/me").await?;
             match items(tokens)?.iter().find(|token| token["name"] == **name) {
                 Some(token) => {
                     let rights = json!({"role": token["role"], "selector": token["selector"]});
@@ -190,12 +206,11 @@ impl Fixture {
             let now = self.get(&format!("/api/v1/uptime/{id}/timeline?since=1d")).await?;
             for key in ["timeline", "incidents"] {
                 let spans = old[key].as_array().context(key)?;
-                let Some((last, closed)) = spans.split_last() else { continue };
-                let open =
-                    if last["to"] == old["to"] { &["to", "duration_seconds"][..] } else { &[] };
-                let compared = starts_with(closed, &now[key], &[])
-                    .and_then(|()| same(last, &now[key][closed.len()], open));
-                compared.with_context(|| format!("{key} of {id}"))?;
+                for (n, span) in spans.iter().enumerate() {
+                    let is_open = span["to"] == old["to"];
+                    same_span(span, &now[key][n], is_open)
+                        .with_context(|| format!("item {n} in {key} of {id}"))?;
+                }
             }
         }
         Ok(())
