@@ -21,6 +21,8 @@ const VERSIONS: [&str; 3] = ["0.2.0", "0.3.0", "0.4.0"];
 /// The flags that have a new name, and that the help no longer lists.
 const HIDDEN_FLAGS: [&str; 3] =
     ["bellwether notify add --match", "bellwether query --range", "bellwether route test --past"];
+/// Such a URL is still scraped, but without the flag it also gets an HTTP check, as in 0.3.0.
+const CHANGED_DEFAULT: &str = "--scrape by default if its path is like /metrics";
 
 /// The parts of the configuration schema and of OpenAPI that need the cloud features: an object and its keys.
 const CLOUD_PARTS: [(&str, &[&str]); 5] = [
@@ -302,7 +304,7 @@ fn the_binary_keeps_the_released_commands_flags_and_configuration_keys() -> Resu
     let commands = released_lines("commands.txt")?;
     let mut helps = BTreeMap::new();
     let mut missing = Vec::new();
-    for line in &commands {
+    for line in commands.iter().filter(|line| !line.ends_with(CHANGED_DEFAULT)) {
         let (command, option) = line.split_at(line.find(" -").unwrap_or(line.len()));
         let help = match helps.entry(command) {
             Entry::Occupied(known) => known.into_mut(),
