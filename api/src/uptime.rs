@@ -210,6 +210,8 @@ pub(crate) async fn get_uptime_summary(
         Terms,
         ("labels" = Option<String>, Query, description = "Only resources that match this label selector", min_length = 1, max_length = 8_192),
         ("format" = Option<String>, Query, description = "Output format. Default: `html`", pattern = "^(html|csv)$"),
+        ("columns" = Option<String>, Query, description = "Comma-separated columns of the CSV format, in order. Default: all",
+            pattern = "^(resource_(id|type)|(uptime|coverage)_percent|(healthy|warning|critical|unknown|maintenance)_seconds|name)(,(resource_(id|type)|(uptime|coverage)_percent|(healthy|warning|critical|unknown|maintenance)_seconds|name))*$"),
     ),
     responses(
         (status = 200, description = "The report", content((String = "text/html"), (String = "text/csv"))),
@@ -223,12 +225,13 @@ pub(crate) async fn get_uptime_report(
     let is_csv = query.take("format", |format| {
         ["html", "csv"].contains(&format).then_some(format == "csv").ok_or("expected html or csv")
     });
+    let columns = query.take("columns", str::parse::<report::Columns>).unwrap_or_default();
     let (terms, period, summary) = summarize(&api, query).await?;
     let name_of = |id: &ResourceId| names::of(&api, id);
     Ok(if is_csv == Some(true) {
         (
             [(CONTENT_TYPE, "text/csv; charset=utf-8")],
-            report::csv(&summary, terms.degraded(), &name_of),
+            report::csv(&summary, &columns, terms.degraded(), &name_of),
         )
             .into_response()
     } else {

@@ -54,6 +54,8 @@ async fn a_team_reads_the_names_of_its_own_resources_and_of_no_others() -> Resul
     for (path, expected) in [
         ("incidents/1/report", "**Cause:** Büro Köln"),
         ("uptime/report", "<td>Büro Köln</td>"),
+        ("uptime/report?format=csv&columns=name,resource_id", "\r\nBüro Köln,service:a\r\n"),
+        ("uptime/report?format=csv&columns=nmae", "expected a comma-separated list"),
         ("uptime/report?format=csv", r#","'=Till, ""old""""#),
     ] {
         let report = node.shop.get(&format!("/api/v1/{path}")).await?.text;

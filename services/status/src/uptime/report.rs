@@ -1,6 +1,6 @@
 //! Uptime reports: an HTML page that explains its method, or CSV with one row per resource.
 
-use std::ops::Range;
+use std::{ops::Range, str::FromStr};
 
 use jiff::{Timestamp, tz::TimeZone};
 use model::{Millis, ResourceId, WallTime, uptime::UptimeTotals};
@@ -11,6 +11,57 @@ use crate::escape_html;
 /// Maximum number of resources on the page: those with the lowest uptime.
 const MAX_ROWS: usize = 200;
 const SUMMARY_COLUMNS: [&str; 5] = ["Uptime", "Coverage", "Down", "Unknown", "Maintenance"];
+const CSV_COLUMNS: [&str; 10] = [
+    "resource_id",
+    "resource_type",
+    "uptime_percent",
+    "coverage_percent",
+    "healthy_seconds",
+    "warning_seconds",
+    "critical_seconds",
+    "unknown_seconds",
+    "maintenance_seconds",
+    "name",
+];
+
+/// The columns of a CSV report, in their order. The default is all of them.
+#[derive(Debug, Clone)]
+pub struct Columns(Vec<usize>);
+
+impl Default for Columns {
+    fn default() -> Self {
+        Self((0..CSV_COLUMNS.len()).collect())
+    }
+}
+
+impl FromStr for Columns {
+    type Err = String;
+
+    fn from_str(names: &str) -> Result<Self, String> {
+        let mut positions = Vec::new();
+        for name in names.split(',') {
+            let Some(position) = CSV_COLUMNS.iter().position(|known| *known == name) else {
+                return Err(format!(
+                    "expected a comma-separated list of {}",
+                    CSV_COLUMNS.join(", ")
+                ));
+            };
+            // As in a set, a repeated name counts once, which also bounds the size of the report.
+            if !positions.contains(&position) {
+                positions.push(position);
+            }
+        }
+        Ok(Self(positions))
+    }
+}
+
+impl Columns {
+    fn row(&self, fields: &[impl AsRef<str>; CSV_COLUMNS.len()]) -> String {
+        let selected: Vec<&str> =
+            self.0.iter().map(|position| fields[*position].as_ref()).collect();
+        selected.join(",") + "\r\n"
+    }
+}
 
 /// Formats a percentage, rounded down so that any downtime shows as less than 100.
 #[must_use]
@@ -20,27 +71,28 @@ pub fn percent(ratio: Option<f64>) -> String {
 
 /// Renders one row per resource. `degraded` is the share of the time in WARNING that counts as downtime.
 #[must_use]
-pub fn csv(summary: &Summary, degraded: f64, name_of: &dyn Fn(&ResourceId) -> String) -> String {
-    let head = "resource_id,resource_type,uptime_percent,coverage_percent,healthy_seconds,warning_seconds,critical_seconds,unknown_seconds,maintenance_seconds,name\r\n";
-    let rows = summary.resources.iter().map(|(id, kind, uptime_totals)| {
-        let seconds = [
-            uptime_totals.up,
-            uptime_totals.degraded,
-            uptime_totals.down,
-            uptime_totals.unknown,
-            uptime_totals.maintenance,
-        ]
-        .map(|millis| (millis as f64 / 1e3).to_string());
-        format!(
-            "{},{kind},{},{},{},{}\r\n",
+pub fn csv(
+    summary: &Summary,
+    columns: &Columns,
+    degraded: f64,
+    name_of: &dyn Fn(&ResourceId) -> String,
+) -> String {
+    let seconds = |millis: u64| (millis as f64 / 1e3).to_string();
+    let rows = summary.resources.iter().map(|(id, kind, totals)| {
+        columns.row(&[
             csv_field(id.as_str()),
-            percent(uptime_totals.availability(degraded)),
-            percent(uptime_totals.coverage()),
-            seconds.join(","),
-            csv_field(&name_of(id))
-        )
+            kind.to_string(),
+            percent(totals.availability(degraded)),
+            percent(totals.coverage()),
+            seconds(totals.up),
+            seconds(totals.degraded),
+            seconds(totals.down),
+            seconds(totals.unknown),
+            seconds(totals.maintenance),
+            csv_field(&name_of(id)),
+        ])
     });
-    [head.to_owned()].into_iter().chain(rows).collect()
+    [columns.row(&CSV_COLUMNS)].into_iter().chain(rows).collect()
 }
 
 /// Quotes a field as in RFC 4180, and keeps a spreadsheet from evaluating it as a formula.
