@@ -113,7 +113,7 @@ pub struct TargetState {
     pub agent: Option<String>,
     /// True if it is not scraped now, as while its agent is disconnected. `error` says why.
     pub is_unmonitored: bool,
-    /// Its agent, and the resource from which it was discovered.
+    /// Its agent, the resource from which it was discovered, and its HTTP check.
     pub parents: Vec<ResourceId>,
     /// Labels added to its series.
     pub labels: Labels,
@@ -138,7 +138,10 @@ impl TargetState {
             scope: plan.job.scope.clone(),
             agent: plan.agent().map(str::to_owned),
             is_unmonitored: plan.place == Place::Nowhere,
-            parents: plan.agent().map(agent_id).into_iter().chain(plan.resource.clone()).collect(),
+            parents: [plan.agent().map(agent_id), plan.resource.clone(), plan.check.clone()]
+                .into_iter()
+                .flatten()
+                .collect(),
             labels: target.labels.clone(),
             url: model::redact::url(&target.url),
             interval: plan.interval,
@@ -215,7 +218,10 @@ pub(crate) async fn run(shared: Arc<Shared>, mut jobs: watch::Receiver<Arc<Job>>
             found.refresh(&job.name, &job.discoveries, Some(failover)).await;
             let max = job.max_targets();
             let (mut wanted, is_truncated) = target::plan(&job, found.targets(), max);
-            wanted.values_mut().for_each(|plan| plan.authorize(&shared.shards));
+            for (target, plan) in &mut wanted {
+                plan.authorize(&shared.shards);
+                plan.verify_check(target, &shared.shards);
+            }
             if !std::mem::replace(&mut was_truncated, is_truncated) && is_truncated {
                 warn!(job = job.name, "only {max} targets of a job are scraped; split it");
             }

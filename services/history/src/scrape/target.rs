@@ -8,7 +8,7 @@ use std::{
 use model::{Millis, ResourceId, agent::agent_id};
 use raft::Shards;
 use series::Labels;
-use url::form_urlencoded::Serializer;
+use url::{Url, form_urlencoded::Serializer};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::{Job, discovery::resources};
@@ -18,6 +18,8 @@ const MIN_INTERVAL: Millis = Millis(100);
 const MAX_INTERVAL: Millis = Millis::from_secs(86_400);
 
 pub(super) const ADDRESS: &str = "__address__";
+/// The id of an HTTP check of the target's URL.
+const CHECK: &str = "__check__";
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct Target {
@@ -47,6 +49,8 @@ pub(super) struct Plan {
     pub(super) place: Place,
     /// The resource from which it was discovered.
     pub(super) resource: Option<ResourceId>,
+    /// The HTTP check that pages while the target is down.
+    pub(super) check: Option<ResourceId>,
     /// A mistake in the configuration, which each scrape reports instead of sending a request.
     pub(super) error: Option<String>,
 }
@@ -57,6 +61,7 @@ impl PartialEq for Plan {
             == (other.job.definition, other.interval, other.timeout, &other.error)
             && self.place == other.place
             && self.resource == other.resource
+            && self.check == other.check
     }
 }
 
@@ -111,8 +116,9 @@ impl Plan {
             (None, None, None) => Place::Leader,
         };
         let error = error.or(fact(resources::ERROR).map(str::to_owned));
-        let resource = fact(resources::ID).and_then(|id| id.parse().ok());
-        Self { job: Arc::clone(job), interval, timeout, place, resource, error }
+        let resource: Option<ResourceId> = fact(resources::ID).and_then(|id| id.parse().ok());
+        let check = labels.get(CHECK).parse().ok().filter(|id| resource.as_ref() != Some(id));
+        Self { job: Arc::clone(job), interval, timeout, place, resource, check, error }
     }
 
     pub(super) fn agent(&self) -> Option<&str> {
@@ -133,6 +139,18 @@ impl Plan {
         }
         if self.error.is_some() {
             self.place = Place::Leader;
+        }
+    }
+
+    /// Ignores a check of another team or URL, whose outage must not suppress the alerts of this target.
+    pub(super) fn verify_check(&mut self, target: &Target, shards: &Shards) {
+        let Some(row) = self.check.take().and_then(|id| shards.local_resource(&id)) else { return };
+        let check = row.spec.check.to_json();
+        let checked = check["http"]["url"].as_str().and_then(|url| Url::parse(url).ok());
+        if self.job.scope.selector().matches(&row.spec.labels)
+            && checked.is_some_and(|checked| Url::parse(&target.url) == Ok(checked))
+        {
+            self.check = Some(row.id().clone());
         }
     }
 
