@@ -2,6 +2,7 @@
 //! the dashboard.
 
 mod exporter;
+pub(crate) mod pair;
 mod password;
 
 use std::{collections::BTreeMap, path::PathBuf};
@@ -13,7 +14,7 @@ use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
 use crate::{
-    args::label,
+    args::{Spelling, label},
     client::{Client, Query, RESOURCES},
     error::{CliError, Verdict},
     objects::{
@@ -49,7 +50,7 @@ pub struct AddArgs {
     /// Agent that runs the check or scrapes the exporter
     #[arg(long, value_name = "NAME", conflicts_with_all = ["heartbeat", "file", "password_stdin"])]
     agent: Option<String>,
-    /// Scrape the URL as an exporter [default: if its path is like /metrics]
+    /// Only scrape the URL as an exporter, without an HTTP check; a path like /metrics is scraped by default
     #[arg(long, conflicts_with_all = ["heartbeat", "file", "expect"])]
     scrape: bool,
     /// Only check that the URL responds, even if it is an exporter's
@@ -87,10 +88,18 @@ pub struct AddArgs {
     /// Run the check once and print its YAML, without saving it; exits 1 unless it is HEALTHY
     #[arg(long)]
     dry_run: bool,
+    /// True if an exporter gets an HTTP check too.
+    #[arg(skip)]
+    checks_exporter: bool,
 }
 
 /// Creates a resource.
-pub async fn run(args: &AddArgs, client: &Client, output: &Output) -> Result<Verdict, CliError> {
+pub async fn run(
+    args: &AddArgs,
+    spelling: Spelling,
+    client: &Client,
+    output: &Output,
+) -> Result<Verdict, CliError> {
     if let Some(file) = &args.file {
         return objects::apply(&RESOURCE, &ApplyArgs::create_only(None, file), client, output)
             .await;
@@ -104,7 +113,13 @@ pub async fn run(args: &AddArgs, client: &Client, output: &Output) -> Result<Ver
         .map_err(|error| CliError::Failed(format!("cannot read the node's response: {error}")))?;
     // In version 0.3.0, these flags described a check.
     let is_check = args.no_scrape || args.expect.is_some() || !args.set.is_empty();
-    let args = &AddArgs { no_scrape: !args.scrape && (is_check || !is_exporter), ..args.clone() };
+    // No script for version 0.3.0 has these flags, so none expects a resource with them.
+    let has_later_flag = args.scrape || args.agent.is_some() || args.password_stdin;
+    let args = &AddArgs {
+        no_scrape: !args.scrape && (is_check || !is_exporter),
+        checks_exporter: spelling == Spelling::Former && !has_later_flag,
+        ..args.clone()
+    };
     if args.password_stdin {
         return password::create_with_secret(args, declaration, client, output).await;
     }
@@ -156,7 +171,7 @@ async fn create(
         && !args.no_scrape
         && let Some(found) = exporter::recognize(args, declaration, client).await?
     {
-        return exporter::create(args, found, client, output).await;
+        return Box::pin(exporter::create(args, found, declaration, client, output)).await;
     }
     let declaration = &mut declaration.clone();
     let valid = store::validate(declaration, &args.set, client).await.map_err(explain_rejection)?;
@@ -166,21 +181,36 @@ async fn create(
         output.show(&valid["declaration"], |_| vec![id.to_owned()], |_| yaml)?;
         return if is_heartbeat { Ok(Verdict::Good) } else { test(client, declaration).await };
     }
-    let saved = client.create_resource(id, declaration).await.map_err(|error| match error {
-        CliError::Api(error)
+    let saved = match client.create_resource(id, declaration).await {
+        Err(CliError::Api(error))
             if matches!(error.status, StatusCode::PRECONDITION_FAILED | StatusCode::CONFLICT) =>
         {
-            CliError::Failed(format!("{id} already exists; choose another name with --name"))
+            let replaced = if args.no_scrape {
+                Box::pin(pair::replace_check(id, declaration, client)).await?
+            } else {
+                None
+            };
+            replaced.ok_or_else(|| {
+                CliError::Failed(format!("{id} already exists; choose another name with --name"))
+            })?
         }
-        other => other,
-    })?;
+        response => response?.body,
+    };
     if is_heartbeat {
-        return show_heartbeat(saved.body, client, output).await;
+        return show_heartbeat(saved, client, output).await;
     }
-    let line =
-        printable(&format!("added {}: {}", titled(&saved.body), summary(&saved.body["check"])));
-    output.show(&saved.body, |_| vec![id.to_owned()], |_| line + "\n")?;
-    for problem in crate::rows::items(&saved.body["problems"]) {
+    output.show(&saved, |_| vec![id.to_owned()], |_| added_line(&saved))?;
+    note_first_result(&saved, declaration, client).await;
+    Ok(Verdict::Good)
+}
+
+fn added_line(saved: &Value) -> String {
+    printable(&format!("added {}: {}", titled(saved), summary(&saved["check"]))) + "\n"
+}
+
+async fn note_first_result(saved: &Value, declaration: &Value, client: &Client) {
+    let id = printable(text(saved, "resource_id"));
+    for problem in crate::rows::items(&saved["problems"]) {
         note(&printable(&format!("warning: {}", text(problem, "detail"))));
     }
     if declaration["probe_agent"].is_string() {
@@ -188,7 +218,6 @@ async fn create(
     } else if let Err(error) = test(client, declaration).await {
         note(&format!("the check is saved, but could not be tested: {error}"));
     }
-    Ok(Verdict::Good)
 }
 
 async fn show_heartbeat(

@@ -14,7 +14,7 @@ pub(crate) use incidents::IncidentsCommand;
 use serde_json::Value;
 
 use crate::{
-    args::matchers,
+    args::{Spelling, matchers},
     client::Client,
     error::{CliError, Verdict},
     objects::kind::SILENCE,
@@ -40,20 +40,11 @@ pub enum AlertingCommand {
     },
     /// List, acknowledge and handle incidents (alerts grouped by root cause)
     #[command(
-        alias = "incidents",
         after_help = "Examples:\n  bellwether incident list --open         list unresolved incidents\n  bellwether incident get 12              show the timeline, impact and runbook\n  bellwether incident ack shop --for 2h   stop repeats and escalation"
     )]
-    Incident {
-        /// Only unresolved incidents
-        #[arg(long)]
-        open: bool,
-        /// Maximum number of incidents
-        #[arg(long, default_value_t = 30, value_parser = clap::value_parser!(u16).range(1..=1_000))]
-        limit: u16,
-        /// What to do with one incident; without it, incidents are listed.
-        #[command(subcommand)]
-        command: Option<IncidentsCommand>,
-    },
+    Incident(IncidentArgs),
+    /// Former name of `incident`
+    Incidents(IncidentArgs),
     /// Mute notifications for a period, without changing health or uptime
     #[command(subcommand, alias = "silences", mut_subcommands(|verb| SILENCE.with_examples(verb)))]
     Silence(silence::SilenceCommand),
@@ -68,6 +59,20 @@ pub enum AlertingCommand {
         #[command(subcommand)]
         command: Option<on_call::OnCallCommand>,
     },
+}
+
+/// `bellwether incident`.
+#[derive(Debug, Clone, Args)]
+pub struct IncidentArgs {
+    /// Only unresolved incidents
+    #[arg(long)]
+    open: bool,
+    /// Maximum number of incidents
+    #[arg(long, default_value_t = 30, value_parser = clap::value_parser!(u16).range(1..=1_000))]
+    limit: u16,
+    /// What to do with one incident; without it, incidents are listed.
+    #[command(subcommand)]
+    command: Option<IncidentsCommand>,
 }
 
 /// `bellwether alert`.
@@ -131,24 +136,34 @@ pub async fn run(
             }
             Some(AlertCommand::Explain(args)) => why_not(&args.id, client, output).await,
         },
-        AlertingCommand::Incident { open, limit, command } => match command {
-            None => {
-                incidents::list(*open, *limit, &incidents::Filter::default(), client, output).await
-            }
-            // The flags may stand before or after `list`.
-            Some(IncidentsCommand::List { open: also_open, limit: own_limit, filter }) => {
-                let limit = own_limit.unwrap_or(*limit);
-                incidents::list(*open || *also_open, limit, filter, client, output).await
-            }
-            Some(IncidentsCommand::Stats(args)) => {
-                incidents::statistics::run(args, client, output).await
-            }
-            Some(IncidentsCommand::One(command)) => incidents::run(command, client, output).await,
-        },
+        AlertingCommand::Incident(args) => incident(args, Spelling::Current, client, output).await,
+        AlertingCommand::Incidents(args) => incident(args, Spelling::Former, client, output).await,
         AlertingCommand::Silence(command) => silence::run(command, client, output).await,
         AlertingCommand::Notify(command) => notify::run(command, client, output).await,
         AlertingCommand::WhyNot(args) => why_not(&args.id, client, output).await,
         AlertingCommand::OnCall { command } => on_call::run(command.as_ref(), client, output).await,
+    }
+}
+
+async fn incident(
+    IncidentArgs { open, limit, command }: &IncidentArgs,
+    spelling: Spelling,
+    client: &Client,
+    output: &Output,
+) -> Result<Verdict, CliError> {
+    match command {
+        None => incidents::list(*open, *limit, &incidents::Filter::default(), client, output).await,
+        // The flags may stand before or after `list`.
+        Some(IncidentsCommand::List { open: also_open, limit: own_limit, filter }) => {
+            let limit = own_limit.unwrap_or(*limit);
+            incidents::list(*open || *also_open, limit, filter, client, output).await
+        }
+        Some(IncidentsCommand::Stats(args)) => {
+            incidents::statistics::run(args, client, output).await
+        }
+        Some(IncidentsCommand::One(command)) => {
+            incidents::run(command, spelling, client, output).await
+        }
     }
 }
 

@@ -37,6 +37,15 @@ pub struct Common {
     pub wait_for_approval: bool,
 }
 
+/// The spelling of a command that has two.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Spelling {
+    /// That of version 0.3.0, whose behaviour scripts rely on.
+    Former,
+    /// `bellwether NOUN VERB`.
+    Current,
+}
+
 /// The output format.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Format {

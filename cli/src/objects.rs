@@ -18,6 +18,7 @@ use config::yaml::to_yaml;
 use serde_json::{Value, json};
 
 use crate::{
+    add::pair,
     alerting::{notify, on_call, print_list, status_page, texts},
     client::{Client, Query},
     error::{CliError, Verdict},
@@ -110,6 +111,9 @@ pub async fn run(
         ObjectsCommand::Receiver(command) => notify::run_receiver(command, client, output).await,
         ObjectsCommand::Schedule(command) => on_call::run_schedule(command, client, output).await,
         ObjectsCommand::Objective(verb) => run_verb(&OBJECTIVE, verb, client, output).await,
+        ObjectsCommand::ScrapeJob(Verb::Delete(args)) => {
+            pair::delete_job(&args.name, client, output).await
+        }
         ObjectsCommand::ScrapeJob(verb) => run_verb(&SCRAPE_JOB, verb, client, output).await,
         ObjectsCommand::Profile(command) => profile::run(command, client, output).await,
         ObjectsCommand::Exception(verb) => run_verb(&EXCEPTION, verb, client, output).await,
@@ -149,7 +153,7 @@ pub(crate) async fn run_common(
 }
 
 /// Returns the objects in the response to a list. Dashboards and status pages are listed as a bare array.
-fn listed(json: &Value) -> &[Value] {
+pub(crate) fn listed(json: &Value) -> &[Value] {
     items(json.get("items").unwrap_or(json))
 }
 

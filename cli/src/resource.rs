@@ -8,7 +8,7 @@ use serde_json::json;
 
 use crate::{
     add::{self, AddArgs},
-    args::{GetArgs, selector},
+    args::{GetArgs, Spelling, selector},
     client::{Client, RESOURCES},
     describe,
     error::{CliError, Verdict},
@@ -38,7 +38,7 @@ pub enum ResourceCommand {
     List(GetArgs),
     /// Show one resource and its health
     Get(NameArgs),
-    /// Monitor a URL, an address or a heartbeat; `add` is short for this
+    /// Monitor a URL, an address or a heartbeat; like `add`, but an exporter gets only a scrape job
     Create(AddArgs),
     /// Change a resource with flags, or in your editor
     Edit(EditArgs),
@@ -117,6 +117,7 @@ pub struct CloneArgs {
 /// Runs a subcommand. `kinds` declare the units and descriptions of metrics.
 pub async fn run(
     command: &ResourceCommand,
+    spelling: Spelling,
     kinds: Kinds,
     client: &Client,
     output: &Output,
@@ -124,7 +125,7 @@ pub async fn run(
     match command {
         ResourceCommand::List(args) => get::run(args, client, output).await,
         ResourceCommand::Get(args) => get::one(&args.name, client, output).await,
-        ResourceCommand::Create(args) => add::run(args, client, output).await,
+        ResourceCommand::Create(args) => add::run(args, spelling, client, output).await,
         ResourceCommand::Edit(args) => edit::edit(&RESOURCE, args, client, output).await,
         ResourceCommand::Export { names, selector } if names.is_empty() => {
             let rows =
@@ -147,7 +148,7 @@ pub async fn run(
                 let id = short_names::id_of(id.as_str(), client).await?;
                 describe::run(&id, kinds, client, output).await
             }
-            ResourceShortcut::Delete(args) => bulk::delete(args, client, output).await,
+            ResourceShortcut::Delete(args) => bulk::delete(args, spelling, client, output).await,
             ResourceShortcut::Pause(selection) => {
                 pause::start(&selection.fetch(client).await?, client).await
             }

@@ -24,6 +24,15 @@ const MAX_IDS: usize = 250_000;
 /// The maximum number of matches that an error lists.
 const MAX_LISTED: usize = 10;
 
+/// The treatment of a word that is the last segment of one resource's id, and the display name of another. That happens
+/// because a renamed resource keeps its id.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum OnClash {
+    /// As in version 0.3.0, but with a warning.
+    PreferId,
+    Reject,
+}
+
 /// Replaces each name with the id that it stands for. An exact id takes precedence, then an id's last segment, and then a
 /// display name.
 ///
@@ -31,6 +40,22 @@ const MAX_LISTED: usize = 10;
 ///
 /// A name matches several ids, or the node cannot list its resources.
 pub async fn resolve(ids: &mut [ResourceId], client: &Client) -> Result<(), CliError> {
+    resolve_with(ids, OnClash::PreferId, client).await
+}
+
+/// Like [`resolve`], but fails instead of choosing between an id's last segment and another resource's display name.
+pub(crate) async fn resolve_for_change(
+    ids: &mut [ResourceId],
+    client: &Client,
+) -> Result<(), CliError> {
+    resolve_with(ids, OnClash::Reject, client).await
+}
+
+async fn resolve_with(
+    ids: &mut [ResourceId],
+    on_clash: OnClash,
+    client: &Client,
+) -> Result<(), CliError> {
     let mut names: Vec<&mut ResourceId> = Vec::new();
     for id in ids {
         // A display name such as `db.example:5432` has the form of an id.
@@ -49,7 +74,7 @@ pub async fn resolve(ids: &mut [ResourceId], client: &Client) -> Result<(), CliE
     }
     let known = list(client).await?;
     for name in names {
-        if let Some(id) = unique_match(name.as_str(), &known)? {
+        if let Some(id) = unique_match(name.as_str(), &known, on_clash)? {
             *name = id;
         }
     }
@@ -62,12 +87,21 @@ pub async fn resolve(ids: &mut [ResourceId], client: &Client) -> Result<(), CliE
 ///
 /// Also a usage error if such text is the name of no resource.
 pub async fn id_of(name: &str, client: &Client) -> Result<ResourceId, CliError> {
+    id_with(name, OnClash::PreferId, client).await
+}
+
+/// Like [`id_of`], but as strict as [`resolve_for_change`].
+pub(crate) async fn id_for_change(name: &str, client: &Client) -> Result<ResourceId, CliError> {
+    id_with(name, OnClash::Reject, client).await
+}
+
+async fn id_with(name: &str, on_clash: OnClash, client: &Client) -> Result<ResourceId, CliError> {
     match ResourceId::new(name) {
         Ok(mut id) => {
-            resolve(std::slice::from_mut(&mut id), client).await?;
+            resolve_with(std::slice::from_mut(&mut id), on_clash, client).await?;
             Ok(id)
         }
-        Err(invalid) => unique_match(name, &list(client).await?)?.ok_or_else(|| {
+        Err(invalid) => unique_match(name, &list(client).await?, on_clash)?.ok_or_else(|| {
             CliError::Usage(format!(
                 "no resource is named {name:?}, and it is not an id: {invalid}"
             ))
@@ -130,7 +164,11 @@ async fn is_missing(id: &str, client: &Client) -> bool {
     matches!(response, Err(CliError::Api(rejection)) if rejection.status == StatusCode::NOT_FOUND)
 }
 
-fn unique_match(name: &str, known: &[Value]) -> Result<Option<ResourceId>, CliError> {
+fn unique_match(
+    name: &str,
+    known: &[Value],
+    on_clash: OnClash,
+) -> Result<Option<ResourceId>, CliError> {
     if known.iter().any(|row| row["resource_id"] == name) {
         return Ok(None);
     }
@@ -139,11 +177,15 @@ fn unique_match(name: &str, known: &[Value]) -> Result<Option<ResourceId>, CliEr
     let is_last_segment =
         |row: &&Value| !name.contains(':') && text(row, "resource_id").ends_with(&suffix);
     let mut matching: Vec<&Value> = known.iter().filter(is_last_segment).collect();
-    // A renamed resource keeps its id, and must not be mistaken for the one that has its name now.
+    let prefers_id = matching.len() == 1 && on_clash == OnClash::PreferId;
     if matching.iter().all(|row| row["name"] != name) {
         matching.extend(known.iter().filter(|row| row["name"] == name));
     }
     let mut found: Vec<ResourceId> = matching.into_iter().filter_map(id).collect();
+    if prefers_id && let [chosen, other, ..] = &found[..] {
+        note(&format!("warning: using {chosen}, although `{name}` is also the name of {other}"));
+        return Ok(Some(chosen.clone()));
+    }
     if found.len() <= 1 {
         return Ok(found.pop());
     }
@@ -165,7 +207,9 @@ mod tests {
         let known = ["db", "database:db", "endpoint:workshop", "deployment:prod:web:shop"];
         let mut known = known.map(|id| serde_json::json!({"resource_id": id, "name": "shop"}));
         known[2]["name"] = "Büro Köln".into();
-        let found = |name: &str| unique_match(name, &known).unwrap().map(|id| id.to_string());
+        let found = |name: &str| {
+            unique_match(name, &known, OnClash::Reject).unwrap().map(|id| id.to_string())
+        };
         assert_eq!(found("shop").as_deref(), Some("deployment:prod:web:shop"));
         assert_eq!(found("db"), None, "the exact id takes precedence");
         assert_eq!(found("Büro Köln").as_deref(), Some("endpoint:workshop"));

@@ -15,6 +15,7 @@ use std::{env, ffi::OsString, io, process::ExitCode, time::Duration};
 use clap::CommandFactory;
 use cli::{
     actions, add, agent, alerting, analyze, approval,
+    args::Spelling,
     audit::{self, AuditCommand},
     certs, change,
     client::Client,
@@ -119,10 +120,13 @@ async fn run_remote(
     resolve_arguments(&mut command, client).await?;
     match command {
         Command::Get(args) => get::run(&args, client, output).await,
-        Command::Add(args) => add::run(&args, client, output).await,
-        Command::Resource(command) => resource::run(&command, KINDS, client, output).await,
+        Command::Add(args) => add::run(&args, Spelling::Former, client, output).await,
+        Command::Resource(command) => {
+            resource::run(&command, Spelling::Current, KINDS, client, output).await
+        }
         Command::ResourceShortcut(verb) => {
-            resource::run(&ResourceCommand::Shortcut(verb), KINDS, client, output).await
+            let command = ResourceCommand::Shortcut(verb);
+            resource::run(&command, Spelling::Former, KINDS, client, output).await
         }
         Command::Events(EventsCommand::List(args)) => events::list(&args, client, output).await,
         Command::Events(EventsCommand::Tail { args, topic }) if topic.is_given() => {
@@ -149,9 +153,10 @@ async fn run_remote(
         Command::Config(ConfigCommand::Diff { files, exit_code }) => {
             diff::run(files, exit_code, client, output).await
         }
-        Command::Config(ConfigCommand::Reload) | Command::Reload => {
-            config::reload(client, output).await
+        Command::Config(ConfigCommand::Reload) => {
+            config::reload(Spelling::Current, client, output).await
         }
+        Command::Reload => config::reload(Spelling::Former, client, output).await,
         Command::Status => status::run(client, output).await,
         Command::Sinks { command } => sinks::run(command.as_ref(), client, output).await,
         Command::Sources(_) => cli::sources::run(client, output).await,
@@ -169,8 +174,9 @@ async fn run_remote(
             objects::run_verb(&objects::RULE, &verb, client, output).await
         }
         Command::Actions(command) => actions::run(&command, client, output).await,
-        Command::Report(command) | Command::FormerReport(command) => {
-            analysis::run(command, client, output).await
+        Command::Report(command) => analysis::run(command, Spelling::Current, client, output).await,
+        Command::FormerReport(command) => {
+            analysis::run(command, Spelling::Former, client, output).await
         }
         Command::Subscriptions(args) => subscriptions::run(&args, client, output).await,
         Command::Cluster(command) => cluster::run(&command, client, output).await,

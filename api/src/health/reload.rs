@@ -7,6 +7,7 @@ use axum::{
     Json,
     response::{IntoResponse, Response},
 };
+use configuration::OnPending;
 use tokio::time::timeout;
 
 use crate::{
@@ -14,7 +15,7 @@ use crate::{
     config::service,
     error::{ApiError, Kind},
     headers::Stamp,
-    query::NoQuery,
+    query::Query,
 };
 
 /// Long enough to stage a 64 MiB document in every shard before it is adopted.
@@ -23,18 +24,27 @@ const RELOAD_TIMEOUT: Duration = Duration::from_secs(120);
 /// Makes every reachable node read its files. They take effect if they are valid, and a majority of the nodes has them.
 #[utoipa::path(
     post, path = "/-/reload", tag = "operations", operation_id = "reload",
+    params(("pending" = Option<String>, Query, pattern = "^(allow|reject)$",
+        description = "`reject` returns 422 if valid files wait for other nodes to get them. Default: `allow`")),
     responses(
-        (status = 200, description = "The configuration is active", body = Reloaded),
-        (status = 422, description = "The files did not take effect, or a reachable node cannot run them; `errors` lists the problems",
+        (status = 200, description = "The configuration is active, unless `pending` is true", body = Reloaded),
+        (status = 422, description = "The files were rejected, or a reachable node cannot run them; `errors` lists the problems",
             body = ProblemView, content_type = "application/problem+json"),
     )
 )]
 pub(crate) async fn reload(
     RequestContext(api): RequestContext,
-    _: NoQuery,
+    mut query: Query,
 ) -> Result<Response, ApiError> {
+    let on_pending = query.take("pending", |text| match text {
+        "allow" => Ok(OnPending::Allow),
+        "reject" => Ok(OnPending::Reject),
+        _ => Err("expected `allow` or `reject`"),
+    });
+    let on_pending = on_pending.unwrap_or(OnPending::Allow);
+    query.finish()?;
     api.write_audit_record(Object::default()).await?;
-    let outcome = timeout(RELOAD_TIMEOUT, service(&api)?.reload()).await;
+    let outcome = timeout(RELOAD_TIMEOUT, service(&api)?.reload(on_pending)).await;
     let outcome = outcome.map_err(|_| {
         ApiError::new(
             Kind::Unavailable,

@@ -314,6 +314,8 @@ pub struct VersionView {
 pub struct Reloaded {
     /// Always true.
     pub reloaded: bool,
+    /// True if the files are valid, but take full effect only once more nodes have them. `warnings` has the details.
+    pub pending: bool,
     /// Changes made by this node's last load; check `version` to see if that was this reload. Absent if no load has
     /// changed anything since the node started.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use super::{lines, print_list};
 use crate::{
-    args::label,
+    args::{Spelling, label},
     client::Client,
     error::{CliError, Verdict},
     logs::{self, LogsArgs},
@@ -29,7 +29,7 @@ const PATH: [&str; 3] = ["api", "v1", "incidents"];
 
 /// The subcommands of `incident`.
 #[derive(Debug, Clone, Subcommand)]
-pub enum IncidentsCommand {
+pub(crate) enum IncidentsCommand {
     /// List the latest incidents
     #[command(after_help = "Example:\n  bellwether incident list --open")]
     List {
@@ -51,7 +51,7 @@ pub enum IncidentsCommand {
 
 /// The subcommands that act on one incident.
 #[derive(Debug, Clone, Subcommand)]
-pub enum IncidentCommand {
+pub(crate) enum IncidentCommand {
     /// Show an incident's timeline, notes, impact, runbook and earlier incidents with the same cause
     #[command(alias = "show", after_help = "Example:\n  bellwether incident get 12")]
     Get {
@@ -208,23 +208,31 @@ pub(super) async fn list(
 
 pub(super) async fn run(
     command: &IncidentCommand,
+    spelling: Spelling,
     client: &Client,
     output: &Output,
 ) -> Result<Verdict, CliError> {
     let write = async |id: &str, part: &str, body: Option<&Value>| {
-        let number = find::number(id, client).await?;
+        let number = find::number(id, spelling, client).await?;
         client.write(&[&PATH[..], &[number.as_str()]].concat(), part, body).await
     };
     let post = async |id: &str, part: &str, body: &Value| {
-        let number = find::number(id, client).await?;
+        let number = find::number(id, spelling, client).await?;
         client.create(&[&PATH[..], &[number.as_str(), part]].concat(), body).await
     };
     let response = match command {
         IncidentCommand::Get { id } => {
-            client.get(&PATH, &[&find::number(id, client).await?], &Vec::new()).await?
+            client.get(&PATH, &[&find::number(id, spelling, client).await?], &Vec::new()).await?
         }
         IncidentCommand::Logs { id, lines } => {
-            return logs::run(&PATH, &find::number(id, client).await?, lines, client, output).await;
+            return logs::run(
+                &PATH,
+                &find::number(id, spelling, client).await?,
+                lines,
+                client,
+                output,
+            )
+            .await;
         }
         IncidentCommand::Release { id } => write(id, "acknowledgement", None).await?,
         IncidentCommand::Ack { id, comment, lasts, by } => {
@@ -254,7 +262,7 @@ pub(super) async fn run(
             post(id, "close", &body).await?
         }
         IncidentCommand::Report { id } => {
-            let number = find::number(id, client).await?;
+            let number = find::number(id, spelling, client).await?;
             let report = client
                 .text(&[&PATH[..], &[number.as_str(), "report"]].concat(), &Vec::new())
                 .await?;

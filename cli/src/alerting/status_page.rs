@@ -66,6 +66,9 @@ pub struct DeleteArgs {
     /// The former spelling of `status-page incident delete`
     #[arg(hide = true)]
     id: Option<String>,
+    /// Delete the page even if it has incidents
+    #[arg(short, long)]
+    yes: bool,
 }
 
 /// `bellwether status-page incident create`.
@@ -131,11 +134,14 @@ pub(crate) async fn run(
         }
         Page::Verb(Verb::Create(args)) => edit::create(&STATUS_PAGE, args, client, output).await,
         Page::Verb(Verb::Edit(args)) => edit::edit(&STATUS_PAGE, args, client, output).await,
-        Page::Verb(Verb::Delete(DeleteArgs { page, id: None })) => {
+        Page::Verb(Verb::Delete(DeleteArgs { page, id: None, yes })) => {
+            if !yes {
+                reject_missing_id(page, client).await?;
+            }
             objects::delete(&STATUS_PAGE, page, client, output).await
         }
         Page::Incident(PublicIncidentCommand::Delete { page, id })
-        | Page::Verb(Verb::Delete(DeleteArgs { page, id: Some(id) })) => {
+        | Page::Verb(Verb::Delete(DeleteArgs { page, id: Some(id), .. })) => {
             client.delete(&PATH, &[page, "incidents", id]).await?;
             note("Deleted the incident.");
             Ok(Verdict::Good)
@@ -148,6 +154,22 @@ pub(crate) async fn run(
                 .await
         }
     }
+}
+
+/// Fails if `delete PAGE` may be `delete PAGE $ID` with an empty variable, which was a usage error in version 0.3.0.
+async fn reject_missing_id(name: &str, client: &Client) -> Result<(), CliError> {
+    let all = client.get(&PATH, &[], &Vec::new()).await?.body;
+    let Some(page) = items(&all).iter().find(|page| page["name"] == name) else { return Ok(()) };
+    let reason = if page["managed_by"] != "api" {
+        "is declared in the configuration; remove it there"
+    } else if !items(&page["incidents"]).is_empty() {
+        "has incidents; to delete the whole page, pass --yes"
+    } else {
+        return Ok(());
+    };
+    Err(CliError::Usage(format!(
+        "the status page {name} {reason}. To delete one incident, run `bellwether status-page incident delete {name} ID`"
+    )))
 }
 
 async fn publish(

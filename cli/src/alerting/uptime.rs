@@ -5,6 +5,7 @@ use clap::Args;
 use model::{Millis, ResourceId};
 
 use crate::{
+    args::Spelling,
     client::{Client, query_of},
     error::{CliError, Verdict},
     output::{Output, note},
@@ -13,6 +14,9 @@ use crate::{
     text::{printable, printable_lines},
     time::local,
 };
+
+/// The number of columns of the CSV report in version 0.3.0. None of them can contain a comma.
+const FORMER_COLUMNS: usize = 9;
 
 /// `bellwether report uptime`.
 #[derive(Debug, Clone, Args)]
@@ -47,7 +51,12 @@ pub struct UptimeArgs {
 }
 
 /// Prints the uptime of all resources, or the timeline of one.
-pub async fn run(args: &UptimeArgs, client: &Client, output: &Output) -> Result<Verdict, CliError> {
+pub async fn run(
+    args: &UptimeArgs,
+    spelling: Spelling,
+    client: &Client,
+    output: &Output,
+) -> Result<Verdict, CliError> {
     let query = query_of([
         ("since", args.since.map(|since| since.to_string())),
         ("month", args.month.clone()),
@@ -58,7 +67,10 @@ pub async fn run(args: &UptimeArgs, client: &Client, output: &Output) -> Result<
         ("format", args.report.clone()),
     ]);
     if args.report.is_some() {
-        let report = client.text(&["api", "v1", "uptime", "report"], &query).await?;
+        let mut report = client.text(&["api", "v1", "uptime", "report"], &query).await?;
+        if spelling == Spelling::Former && args.report.as_deref() == Some("csv") {
+            report = report.lines().map(former_columns).collect();
+        }
         return output.print(&printable_lines(&report.replace('\r', ""))).map(|()| Verdict::Good);
     }
     let rest = args.id.as_ref().map_or(vec!["summary"], |id| vec![id.as_str(), "timeline"]);
@@ -75,6 +87,11 @@ pub async fn run(args: &UptimeArgs, client: &Client, output: &Output) -> Result<
     };
     output.show(&response, |_| names(&incidents, |span| &span.resource_id), displayed)?;
     Ok(Verdict::Good)
+}
+
+/// Truncates a row here, because nodes up to version 0.4.0 reject the parameter `columns`.
+fn former_columns(row: &str) -> String {
+    row.split(',').take(FORMER_COLUMNS).collect::<Vec<_>>().join(",") + "\n"
 }
 
 fn span(seconds: f64) -> String {

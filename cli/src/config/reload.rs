@@ -9,7 +9,8 @@ use super::{
     status::{changes, names_line},
 };
 use crate::{
-    client::{Client, Query},
+    args::Spelling,
+    client::{Client, JsonResponse, Query},
     error::{CliError, Verdict},
     objects::note_problems,
     output::Output,
@@ -18,15 +19,18 @@ use crate::{
 };
 
 /// Reloads the nodes' files, and prints what this reload changed.
-pub async fn reload(client: &Client, output: &Output) -> Result<Verdict, CliError> {
+pub async fn reload(
+    spelling: Spelling,
+    client: &Client,
+    output: &Output,
+) -> Result<Verdict, CliError> {
     let query = Query::new();
     // Reading the configuration may need a quorum, so a failure must not prevent the reload.
     let before = match client.get(&PATH, &[], &query).await {
         Err(error @ CliError::Unreachable(_)) => return Err(error),
         response => response.ok().map(|response| response.body),
     };
-    let response = client.apply(Method::POST, (&["-", "reload"], &[]), &query, &json!({})).await;
-    let mut json = response.map_err(list_problems)?.body;
+    let mut json = request(spelling, client).await.map_err(list_problems)?.body;
     // The node returns its last change, even if an earlier reload made it.
     if before.is_none_or(|before| before["last_change"] == json["last_change"])
         && let Value::Object(fields) = &mut json
@@ -40,6 +44,10 @@ pub async fn reload(client: &Client, output: &Output) -> Result<Verdict, CliErro
         &json,
         |_| ids.flat_map(ResourceIds::first).map(ToString::to_string).collect(),
         |_| match &change {
+            None if json["pending"] == true => {
+                "Reloaded the configuration; it is pending until more nodes have the files.\n"
+                    .to_owned()
+            }
             None => "Reloaded the configuration.\n".to_owned(),
             Some(ConfigChanges { version, added, changed, removed, objects, .. }) => format!(
                 "Reloaded the configuration; version {version} is active.\n{}{}{}",
@@ -51,6 +59,19 @@ pub async fn reload(client: &Client, output: &Output) -> Result<Verdict, CliErro
     )?;
     note_problems(&json);
     Ok(Verdict::Good)
+}
+
+async fn request(spelling: Spelling, client: &Client) -> Result<JsonResponse, CliError> {
+    const RELOAD: (&[&str], &[&str]) = (&["-", "reload"], &[]);
+    if spelling == Spelling::Current {
+        let query = vec![("pending", "reject".to_owned())];
+        match client.apply(Method::POST, RELOAD, &query, &json!({})).await {
+            // Nodes up to version 0.4.0 do not know the parameter, and never report a pending reload as a success.
+            Err(CliError::Api(error)) if error.status == StatusCode::BAD_REQUEST => {}
+            response => return response,
+        }
+    }
+    client.apply(Method::POST, RELOAD, &Query::new(), &json!({})).await
 }
 
 /// Prints one line for each problem of a rejected change.

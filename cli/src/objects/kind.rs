@@ -26,7 +26,7 @@ pub struct Kind {
     /// The key that holds an object's name in a configuration file.
     pub(super) name_key: &'static str,
     /// The route below which each object has its name.
-    pub(super) path: &'static [&'static str],
+    pub(crate) path: &'static [&'static str],
     pub(super) api: Api,
     /// The JSON pointer of the kind's list in a configuration file, if it has one.
     pub(super) section: Option<&'static str>,

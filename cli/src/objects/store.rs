@@ -94,7 +94,7 @@ pub(crate) async fn read(kind: &Kind, name: &str, client: &Client) -> Result<Sto
 }
 
 async fn read_resource(kind: &Kind, name: &str, client: &Client) -> Result<Stored, CliError> {
-    let id = short_names::id_of(name, client).await?;
+    let id = short_names::id_for_change(name, client).await?;
     let resource = fetch_resource(&id, client).await?;
     let response = client.get(kind.path, &[id.as_str(), "declaration"], &Query::new()).await?;
     let tag = response.headers.get(ETAG).and_then(|tag| tag.to_str().ok());

@@ -7,7 +7,8 @@ use model::ResourceId;
 use serde_json::{Value, json};
 
 use crate::{
-    args,
+    add::pair,
+    args::{self, Spelling},
     client::{Client, RESOURCES},
     error::{CliError, Verdict},
     get::fetch_resource,
@@ -91,7 +92,7 @@ impl Selection {
             }
         }
         let mut ids = self.ids.clone();
-        short_names::resolve(&mut ids, client).await?;
+        short_names::resolve_for_change(&mut ids, client).await?;
         ids.sort();
         ids.dedup();
         for id in &ids {
@@ -128,10 +129,16 @@ impl Selected {
 
 pub(super) async fn delete(
     args: &DeleteArgs,
+    spelling: Spelling,
     client: &Client,
     output: &Output,
 ) -> Result<Verdict, CliError> {
-    let resources = args.selection.fetch(client).await?;
+    let mut selection = args.selection.clone();
+    if spelling == Spelling::Former {
+        // As in version 0.3.0, another resource's display name does not make a short id ambiguous.
+        short_names::resolve(&mut selection.ids, client).await?;
+    }
+    let resources = selection.fetch(client).await?;
     resources.iter().try_for_each(Selected::check_owner)?;
     if args.selection.selector.is_some() && !args.yes {
         let named: Vec<&str> = resources.iter().take(MAX_NAMED).map(|one| &*one.title).collect();
@@ -141,6 +148,8 @@ pub(super) async fn delete(
             return Err(CliError::Failed("nothing was deleted".to_owned()));
         }
     }
+    let ids: Vec<&str> = resources.iter().map(|one| one.id.as_str()).collect();
+    pair::delete_jobs_of(&ids, client).await?;
     for Selected { id, title, .. } in &resources {
         client.delete(&RESOURCES, &[id.as_str()]).await?;
         output.show_one(&json!({"deleted": id}), id.as_str(), |_| format!("deleted {title}\n"))?;

@@ -111,7 +111,7 @@ pub(crate) enum Command {
     /// Generate, validate, reload, apply and roll back the configuration
     #[command(subcommand)]
     Config(ConfigCommand),
-    /// Former name of `config reload`
+    /// Like `config reload`, but also succeeds while other nodes do not have the files yet
     Reload,
     /// Summarize health and current problems by root cause; exits 1 if there is a problem
     #[command(after_help = "Examples:\n  bellwether status\n  bellwether status -o json")]

@@ -45,6 +45,15 @@ fn reload_shows_only_its_own_changes() {
 }
 
 #[test]
+fn config_reload_works_on_a_node_without_the_parameter_pending() {
+    let server = Server::start(vec![
+        ("/-/reload?pending=reject".to_owned(), Canned::empty(400)),
+        route("/-/reload", &json!({"reloaded": true})),
+    ]);
+    assert_eq!(json_output(&server, &["config", "reload"]), json!({"reloaded": true}));
+}
+
+#[test]
 fn rejected_reload_lists_the_problems() {
     let rejection = Canned::json(&json!({"errors": [{"detail": "b.yaml:3: bad"}]})).status(422);
     let run = Server::start(vec![("/-/reload".to_owned(), rejection)]).run(&["reload"]);

@@ -54,6 +54,27 @@ fn every_command_resolves_a_short_name_and_a_display_name() {
 }
 
 #[test]
+fn short_id_wins_over_a_display_name_except_in_the_newer_commands_that_change_a_resource() {
+    let rows = json!([
+        {"resource_id": "host:kiosk", "name": "shop"},
+        {"resource_id": "host:shop", "name": "Old shop", "managed_by": "api"},
+    ]);
+    let server = Server::start(vec![
+        route(&format!("{RESOURCES}?fields=resource_id%2Cname&limit=5000"), &rows),
+        (format!("{RESOURCES}/shop"), Canned::empty(404)),
+        route(&format!("{RESOURCES}/host:shop"), &rows[1]),
+    ]);
+    for verb in ["get", "delete"] {
+        let run = server.run(&[verb, "shop", "-o", "name"]);
+        assert!(run.stdout == "host:shop\n" && run.stderr.contains("host:kiosk"), "{run:?}");
+    }
+    for verb in ["delete", "edit", "pause"] {
+        let run = server.run(&["resource", verb, "shop"]);
+        assert!(run.code == 1 && run.stderr.contains("matches 2 resources"), "{run:?}");
+    }
+}
+
+#[test]
 fn full_ids_and_unknown_names_are_sent_unchanged() {
     for (id, requests) in [("endpoint:shop", 2), ("shop", 6)] {
         let window = ("/api/v1/infrastructure/maintenance/m".to_owned(), Canned::empty(204));
@@ -100,7 +121,9 @@ fn incident_is_acknowledged_by_name_only_if_that_is_unique() {
     for (name, error) in [("db", "8  host:db\n  9  database:db"), ("pn", "no open incident")] {
         let run = server.run(&["incident", "ack", name]);
         assert!(run.code == 1 && run.stderr.contains(error), "{run:?}");
+        assert_eq!(server.run(&["incidents", "ack", name]).code, 2, "as in version 0.3.0");
     }
+    assert_eq!(server.run(&["incidents", "ack", "vpn", "-o", "name"]).stdout, "7\n");
 }
 
 #[test]

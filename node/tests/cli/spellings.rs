@@ -1,4 +1,5 @@
-//! The former spellings of commands do the same as the current ones, and the help lists only those.
+//! The former spellings of commands do the same as the current ones, except where version 0.3.0 did something else. The
+//! help lists only the current ones.
 
 use serde_json::json;
 
@@ -11,7 +12,6 @@ const FORMER_AND_CURRENT: &[(&str, &str)] = &[
     ("check rules missing.yml", "rule validate missing.yml"),
     ("check routes missing.yml", "route validate missing.yml"),
     ("test rules missing.yml", "rule test missing.yml"),
-    ("reload", "config reload"),
     ("delete host:a", "resource delete host:a"),
     ("pause host:a", "resource pause host:a"),
     ("events list", "event list"),
@@ -22,7 +22,7 @@ const FORMER_AND_CURRENT: &[(&str, &str)] = &[
     ("maintenance end m", "maintenance delete m"),
     ("alerts a=\"b\"", "alerts list -l a=b"),
     ("why-not host:a", "alert explain host:a"),
-    ("incidents --open", "incidents list --open"),
+    ("incidents --open", "incident list --open"),
     ("incidents show 1", "incident get 1"),
     (
         "silence add a=b --by ann --until 2099-01-01T00:00:00Z",
@@ -82,6 +82,36 @@ fn former_spelling_sends_the_same_requests_and_has_the_same_json_and_exit_code()
     };
     for (former, current) in FORMER_AND_CURRENT {
         assert_eq!(observe(former), observe(current), "{former}");
+    }
+}
+
+#[test]
+fn former_uptime_report_has_no_name_column() {
+    let row = "host:a,HOST,100,100,60,0,0,0,0";
+    let sheet = Canned::events(&format!("{row},\"Till, old\"\r\n"));
+    let server = Server::start(vec![("/api/v1/uptime/report?format=csv".to_owned(), sheet)]);
+    assert_eq!(server.run(&["uptime", "--report", "csv"]).stdout, format!("{row}\n"));
+    let current = server.run(&["report", "uptime", "--report", "csv"]);
+    assert_eq!(current.stdout, format!("{row},\"Till, old\"\n"));
+}
+
+#[test]
+fn missing_incident_id_does_not_delete_a_status_page_with_incidents() {
+    let pages = json!([
+        {"name": "busy", "managed_by": "api", "incidents": [{"id": "1"}]},
+        {"name": "quiet", "managed_by": "api", "incidents": []},
+        {"name": "declared", "managed_by": "config", "incidents": []},
+    ]);
+    for (arguments, code) in
+        [(&["busy"][..], 2), (&["declared"], 2), (&["busy", "--yes"], 0), (&["quiet"], 0)]
+    {
+        let server = Server::start(vec![
+            ("/api/v1/status-pages".to_owned(), Canned::json(&pages)),
+            (format!("/api/v1/status-pages/{}", arguments[0]), Canned::empty(204)),
+        ]);
+        let run = server.run(&[&["status-page", "delete"], arguments].concat());
+        let is_deleted = server.requests().iter().any(|request| request.starts_with("DELETE"));
+        assert_eq!((run.code, is_deleted), (code, code == 0), "{arguments:?}: {run:?}");
     }
 }
 

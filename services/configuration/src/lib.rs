@@ -71,7 +71,7 @@ pub use encryption::Keyring;
 pub use error::Error;
 pub use files::{FileInputs, Files, LOCAL_SECTIONS, ReloadPolicy, applied_for_display};
 pub use objects::{ADDED_KEYS, Precondition};
-pub use reload::{Loaded, Loader};
+pub use reload::{Loaded, Loader, OnPending};
 pub use rollout::secret_names;
 pub use settings::{FileSettings, Settings, Stored, history_context, keys, read_settings};
 pub use teams::Editor;

@@ -51,6 +51,15 @@ pub struct Loaded {
     pub activate: Box<dyn FnOnce() + Send>,
 }
 
+/// The outcome of a reload whose files are valid, but wait for other nodes to get them.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum OnPending {
+    /// Success, so that a deployment can copy the files and reload one node at a time.
+    Allow,
+    /// An error. The files still count towards a majority.
+    Reject,
+}
+
 /// The inode, size and change time of each file. Deployment tools may keep or fix its modification time.
 type Stamps = Vec<(PathBuf, Option<(u64, u64, i64, i64)>)>;
 
@@ -75,13 +84,13 @@ impl Configuration {
     /// separate task, because the client may disconnect.
     ///
     /// # Errors
-    /// The files are invalid or have no majority, or a node cannot run them.
-    pub async fn reload(&self) -> Result<Reloaded, Error> {
+    /// The files are invalid, a node cannot run them, or `on_pending` rejects them.
+    pub async fn reload(&self, on_pending: OnPending) -> Result<Reloaded, Error> {
         let this = self.clone();
-        self.0.runtime.spawn(async move { this.reload_all().await }).await?
+        self.0.runtime.spawn(async move { this.reload_all(on_pending).await }).await?
     }
 
-    async fn reload_all(&self) -> Result<Reloaded, Error> {
+    async fn reload_all(&self, on_pending: OnPending) -> Result<Reloaded, Error> {
         let rejected =
             |problems| Error::Rejected("the configuration was not reloaded".to_owned(), problems);
         self.catch_up().await;
@@ -118,7 +127,10 @@ impl Configuration {
             parts.any(|((before, after), own)| before != after && after != Some(own));
         let is_pending =
             if self.is_upgraded() { self.is_pending() } else { self.has_new_resources() };
-        if is_pending && !is_of_others {
+        let is_waiting = is_pending && !is_of_others;
+        // During an upgrade, copying the files to the other nodes would not help.
+        let allows_pending = on_pending == OnPending::Allow && self.is_upgraded();
+        if is_waiting && !allows_pending {
             if after.number == before.number {
                 return Err(rejected(self.why_pending()));
             }
@@ -134,13 +146,18 @@ impl Configuration {
         adopted.extend(after.taken_from(&before, &dashboards));
         self.adopt_objects().await?;
 
-        let failed = nodes.iter().filter(|node| node.state == NodeState::Failed);
-        let failed = failed.flat_map(|node| {
-            node.problems.iter().map(|problem| format!("{}: {problem}", node.name))
-        });
-        let problems: Vec<_> = failed
-            .chain(self.conflicts().into_iter().map(|one| format!("the configuration {one}")))
-            .collect();
+        let mut waits = if is_waiting { self.why_pending() } else { Vec::new() };
+        let mut problems = Vec::new();
+        for node in nodes.iter().filter(|node| node.state == NodeState::Failed) {
+            let lines = node.problems.iter().map(|problem| format!("{}: {problem}", node.name));
+            // A key file that the version names may arrive together with that node's new files.
+            if allows_pending && !is_of_others && self.has_other_files(&node.name) {
+                waits.extend(lines);
+            } else {
+                problems.extend(lines);
+            }
+        }
+        problems.extend(self.conflicts().into_iter().map(|one| format!("the configuration {one}")));
         if !problems.is_empty() {
             return Err(Error::Rejected(
                 format!("version {} is active, but parts of it cannot run", after.number),
@@ -152,7 +169,19 @@ impl Configuration {
         warnings.extend(limited(after.warnings.iter().map(ToString::to_string).collect()));
         let broken = self.blocking(move |this| this.broken_api_checks(&before, &after)).await?;
         warnings.extend(limited(broken));
-        Ok(Reloaded { reloaded: true, last_change, nodes, warnings, adopted })
+        warnings.extend(waits.iter().map(|reason| format!("pending: {reason}")));
+        let pending = !waits.is_empty();
+        Ok(Reloaded { reloaded: true, pending, last_change, nodes, warnings, adopted })
+    }
+
+    /// Returns true if a node's files differed from this node's in the last survey.
+    fn has_other_files(&self, name: &str) -> bool {
+        let own = self.status();
+        let report = self.0.report.lock();
+        let member = report.survey.0.iter().find(|member| member.name == name);
+        let status = member.and_then(|member| member.status.as_ref());
+        status
+            .is_some_and(|other| other.resources != own.resources || other.settings != own.settings)
     }
 
     fn api_resources(&self) -> BTreeSet<model::ResourceId> {
@@ -201,7 +230,7 @@ impl Configuration {
             return vec![Error::older_nodes("resources from files").to_string()];
         }
         let survey = self.0.report.lock().survey.clone();
-        let (own, active) = (self.status(), self.latest());
+        let active = self.latest();
         let first =
             active.layers.version.files.node.as_ref().map_or("the first node", |node| &node.name);
         let mut lines = vec![format!(
@@ -216,11 +245,7 @@ impl Configuration {
                 Some(status) if !status.rejection.is_empty() => {
                     Some(format!("{name}: {}", status.rejection.join("; ")))
                 }
-                Some(status)
-                    if (&status.resources, &status.settings) != (&own.resources, &own.settings) =>
-                {
-                    Some(format!("{name} has other files"))
-                }
+                Some(_) if self.has_other_files(name) => Some(format!("{name} has other files")),
                 Some(_) => None,
             });
         }

@@ -1,6 +1,7 @@
 //! End-to-end tests of alerts, incidents and uptime, with amtool, promtool and a real mail server.
 
 mod actions;
+mod added_exporters;
 mod amtool;
 mod cli_actions;
 mod cli_tasks;

@@ -142,7 +142,9 @@ async fn drift_follows_reloads(nodes: [&Node; 3]) -> Result<()> {
         std::fs::write(&file, format!("groups: [{{ name: g, rules: [{{ {rule} }}] }}]"))?;
         let own = std::fs::read_to_string(node.config_file())?;
         std::fs::write(node.config_file(), format!("{own}\nalerts: {{ rule_files: [{file:?}] }}"))?;
-        let reloaded = node.cli(&["reload"])?;
+        let report: Value = serde_json::from_str(&node.cli_via_socket(&["reload", "-o", "json"])?)?;
+        ensure!(report["pending"] == (exit_code == 1), "{rule}: {report}");
+        let reloaded = node.cli(&["config", "reload"])?;
         ensure!(reloaded.status.code() == Some(exit_code), "{rule}: {reloaded:?}");
     }
     let line = "`alerts` differs between [n1] and [n2, n3]";

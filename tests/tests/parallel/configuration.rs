@@ -166,7 +166,7 @@ async fn delete(client: &Client, path: &str) -> Result<HttpResponse> {
 }
 
 async fn reload(client: &Client) -> Result<HttpResponse> {
-    send(client, Method::POST, "/-/reload", None).await
+    send(client, Method::POST, "/-/reload?pending=reject", None).await
 }
 
 async fn roll_back(client: &Client, version: u64) -> Result<HttpResponse> {

@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::PATH;
 use crate::{
-    args::matchers,
+    args::{Spelling, matchers},
     client::Client,
     error::CliError,
     output::note,
@@ -24,7 +24,7 @@ const MAX_LISTED: usize = 10;
 
 /// The filters of `incident list`.
 #[derive(Debug, Clone, Default, Args)]
-pub struct Filter {
+pub(crate) struct Filter {
     /// Only incidents with an alert that has these labels
     #[arg(short = 'l', long, value_name = "SELECTOR", value_parser = matchers)]
     selector: Option<Matchers>,
@@ -73,21 +73,30 @@ async fn latest(open: bool, limit: u16, client: &Client) -> Result<Value, CliErr
 }
 
 /// Returns the number that an argument stands for: itself, or that of the only open incident with this name.
-pub(super) async fn number(name: &str, client: &Client) -> Result<String, CliError> {
+pub(super) async fn number(
+    name: &str,
+    spelling: Spelling,
+    client: &Client,
+) -> Result<String, CliError> {
     if let Ok(number) = name.parse::<u64>() {
         return Ok(number.to_string());
     }
     let mut found: Vec<IncidentView> = decode(&latest(true, MAX_INCIDENTS, client).await?)?;
     found.retain(|incident| is_named(incident, name));
+    // In version 0.3.0, anything but a number was a usage error.
+    let error = match spelling {
+        Spelling::Former => CliError::Usage,
+        Spelling::Current => CliError::Failed,
+    };
     match &found[..] {
         [only] => Ok(only.id.to_string()),
-        [] => Err(CliError::Failed(format!(
+        [] => Err(error(format!(
             "no open incident has a resource or alert named {name:?}; see `bellwether incident list`"
         ))),
         several => {
             let line = |incident: &IncidentView| format!("\n  {}  {}", incident.id, incident.title);
             let listed: String = several.iter().take(MAX_LISTED).map(line).collect();
-            Err(CliError::Failed(format!(
+            Err(error(format!(
                 "{name:?} matches {} open incidents; use a number:{listed}",
                 several.len()
             )))

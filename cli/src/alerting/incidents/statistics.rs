@@ -20,7 +20,7 @@ use crate::{
 #[command(
     after_help = "Example:\n  bellwether incident stats --month 2027-01 --time-zone Europe/Berlin"
 )]
-pub struct StatisticsArgs {
+pub(crate) struct StatisticsArgs {
     /// Month in which the incidents started [default: this month]
     #[arg(long, value_name = "YYYY-MM")]
     month: Option<String>,

@@ -8,7 +8,7 @@ mod series;
 use clap::Subcommand;
 use cli::{
     alerting::uptime,
-    args::CoverageArgs,
+    args::{CoverageArgs, Spelling},
     causes,
     client::Client,
     cost, coverage, doctor,
@@ -46,13 +46,14 @@ pub(crate) enum ReportCommand {
 
 pub(crate) async fn run(
     command: ReportCommand,
+    spelling: Spelling,
     client: &Client,
     output: &Output,
 ) -> Result<Verdict, CliError> {
     match command {
         ReportCommand::Uptime(mut args) => {
             short_names::resolve(args.id.as_mut_slice(), client).await?;
-            uptime::run(&args, client, output).await
+            uptime::run(&args, spelling, client, output).await
         }
         ReportCommand::Coverage(mut args) => {
             short_names::resolve(args.id.as_mut_slice(), client).await?;
