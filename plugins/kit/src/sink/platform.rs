@@ -7,7 +7,7 @@
 //! | now CRITICAL | `stopped` | `failed` |
 //! | now MAINTENANCE | `stopped` | `stopped` |
 //! | removed | `deleted` | `deleted` |
-//! | changed by one of the [`OPERATIONS`] | that operation | by health |
+//! | changed by one of the [`OPERATIONS`] | that operation, from [`SchemaVersion::V2`] | by health |
 //!
 //! The format has no place for a changed declaration, for a change to UNKNOWN, or for a change that leaves `status` as
 //! it was, so those have no document. `previous_status` is `unknown` after UNKNOWN, and empty for `created`.
@@ -20,9 +20,11 @@ use std::time::Duration;
 
 use model::{
     HealthStatus, Labels, Resource, ResourceId, ResourceType,
-    change::OPERATIONS,
+    change::{OPERATIONS, ResourceChange},
     event::{ClusterIdentity, Event, EventKind},
+    kind::{Key, ValueType},
 };
+use serde::Deserialize;
 use serde_json::{Value, json};
 use uuid::Uuid;
 
@@ -31,6 +33,39 @@ pub const METRICS_INTERVAL: Duration = Duration::from_secs(30);
 
 /// The namespace of derived ids. It is the same for all clusters, so that ids outlive a cluster.
 const NAMESPACE: Uuid = Uuid::from_u128(0x6f1c_52b8_0d47_4e0a_9b63_27e5_c8a4_f913);
+
+/// The version of the documents that a sink's consumers expect.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(try_from = "u64")]
+pub enum SchemaVersion {
+    /// The documents of 0.3.0: four actions, and the resource id as `container_id`.
+    V1,
+    /// Adds the [`OPERATIONS`], and has the engine's id as the `container_id` of a discovered container.
+    V2,
+}
+
+impl SchemaVersion {
+    /// The sink's key that selects the version.
+    pub const KEY: Key = Key::new(
+        "schema_version",
+        ValueType::Integer(1, 2),
+        "The version of lifecycle and metrics documents. In 1, the only actions are created, started, stopped and \
+         deleted, and `container_id` is always the resource id.",
+    )
+    .defaults_to("2");
+}
+
+impl TryFrom<u64> for SchemaVersion {
+    type Error = String;
+
+    fn try_from(number: u64) -> Result<Self, String> {
+        match number {
+            1 => Ok(Self::V1),
+            2 => Ok(Self::V2),
+            _ => Err(format!("schema version {number} is unknown; use 1 or 2")),
+        }
+    }
+}
 
 /// Returns the UUID in the label `infrastructure_id`, or else a UUIDv5 of the resource's id.
 #[must_use]
@@ -42,12 +77,19 @@ pub fn infrastructure_id(id: &ResourceId, labels: Option<&Labels>) -> Uuid {
 
 /// Returns the lifecycle document of an event, if the format has one for it. `event_id` is the event's id.
 #[must_use]
-pub fn lifecycle(event: &Event, cluster: &ClusterIdentity) -> Option<Value> {
-    let (action, status) = action_and_status(event)?;
+pub fn lifecycle(
+    event: &Event,
+    cluster: &ClusterIdentity,
+    version: SchemaVersion,
+) -> Option<Value> {
+    let change = match version {
+        SchemaVersion::V1 => None,
+        SchemaVersion::V2 => event.change.as_deref(),
+    };
+    let (action, status) = action_and_status(event, change)?;
     let description = event.description.as_deref();
     let labels = description.map(|description| &description.labels);
     let part_of = description.and_then(|description| description.cluster_id.as_deref());
-    let change = event.change.as_deref();
     let triggered_by = change.map(|change| change.by.as_str()).filter(|by| !by.is_empty());
     let previous = change.map_or(event.previous, |_| Some(event.status));
     Some(json!({
@@ -72,12 +114,21 @@ pub fn lifecycle(event: &Event, cluster: &ClusterIdentity) -> Option<Value> {
 /// Returns the metrics document of a resource's last observation, if it measured anything. The same observation always
 /// has the same `metric_id`.
 #[must_use]
-pub fn metrics(resource: &Resource, cluster: &ClusterIdentity) -> Option<Value> {
+pub fn metrics(
+    resource: &Resource,
+    cluster: &ClusterIdentity,
+    version: SchemaVersion,
+) -> Option<Value> {
     let Resource { spec, identity, state } = resource;
     state.metrics.iter().next()?;
     let get = |name| state.metrics.get(name);
     let name = format!("metrics/{}/{}/{}", spec.id, identity.incarnation, state.last_updated.0);
-    let container_id = spec.runtime.as_ref().and_then(|runtime| runtime.container_id.as_deref());
+    let container_id = match version {
+        SchemaVersion::V1 => None,
+        SchemaVersion::V2 => {
+            spec.runtime.as_ref().and_then(|runtime| runtime.container_id.as_deref())
+        }
+    };
     Some(json!({
         "metric_id": Uuid::new_v5(&cluster.id, name.as_bytes()),
         "infrastructure_id": infrastructure_id(&spec.id, Some(&spec.labels)),
@@ -119,13 +170,16 @@ pub const fn health_name(status: HealthStatus) -> &'static str {
     }
 }
 
-fn action_and_status(event: &Event) -> Option<(&'static str, &'static str)> {
+fn action_and_status(
+    event: &Event,
+    change: Option<&ResourceChange>,
+) -> Option<(&'static str, &'static str)> {
     let status = status_name(event.status);
     match event.kind {
         EventKind::Declared => Some(("created", status.unwrap_or("stopped"))),
         EventKind::Removed => Some(("deleted", "deleted")),
         EventKind::Changed => {
-            let change = event.change.as_ref()?;
+            let change = change?;
             let action = OPERATIONS.into_iter().find(|action| *action == change.kind)?;
             Some((action, status.unwrap_or("stopped")))
         }
@@ -169,5 +223,52 @@ fn number(value: Option<f64>) -> Value {
     match value {
         Some(value) if value.fract() == 0.0 => json!(whole(Some(value))),
         other => json!(other),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use model::{Offset, ResourceSpec, WallTime, change::Runtime};
+
+    use super::*;
+    use crate::testing;
+
+    fn version(number: u64) -> SchemaVersion {
+        serde_json::from_value(json!(number)).unwrap()
+    }
+
+    #[test]
+    fn only_version_2_has_the_engine_id_as_container_id() {
+        let id = ResourceId::from_natural("container:local:web");
+        let mut spec = ResourceSpec::fed(id, ResourceType::Container, "web", "");
+        let runtime = Runtime { container_id: Some("f00d".to_owned()), ..Runtime::default() };
+        spec.runtime = Some(Box::new(runtime));
+        let mut container = Resource::detached(spec.into());
+        container.state.metrics.cpu_usage_percent = Some(1.0);
+
+        for (number, expected) in [(1, "container:local:web"), (2, "f00d")] {
+            let document = metrics(&container, &testing::cluster(1, 1), version(number)).unwrap();
+            assert_eq!(document["container_id"], expected);
+        }
+    }
+
+    #[test]
+    fn only_version_2_has_documents_for_operations() {
+        let cluster = testing::cluster(1, 1);
+        let mut event = Event { kind: EventKind::Declared, ..testing::event(0, 1) };
+        assert_eq!(lifecycle(&event, &cluster, version(1)).unwrap()["action"], "created");
+
+        event.kind = EventKind::Changed;
+        for operation in OPERATIONS {
+            event.change = Some(Box::new(ResourceChange {
+                kind: operation.to_owned(),
+                title: String::new(),
+                by: String::new(),
+                at: WallTime(0),
+                previous: Offset(0),
+            }));
+            assert_eq!(lifecycle(&event, &cluster, version(1)), None);
+            assert_eq!(lifecycle(&event, &cluster, version(2)).unwrap()["action"], operation);
+        }
     }
 }

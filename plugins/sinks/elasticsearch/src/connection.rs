@@ -137,9 +137,10 @@ impl<'a> ShardConnection<'a> {
         let mut resources = self.sink.context.resources.of_shard(self.shard);
         resources.retain(|one| one.revision() > self.measured && one.state.last_updated >= oldest);
         self.measured = resources.iter().map(|one| one.revision()).max().unwrap_or(self.measured);
+        let version = self.sink.settings.schema_version;
         resources
             .iter()
-            .filter_map(|one| documents::of_metrics(one, &self.sink.context.cluster))
+            .filter_map(|one| documents::of_metrics(one, &self.sink.context.cluster, version))
             .collect()
     }
 }
@@ -159,7 +160,8 @@ impl Connection for ShardConnection<'_> {
     }
 
     fn send<'a>(&'a mut self, batch: &'a Batch) -> BoxFuture<'a, Result<(), SinkError>> {
-        let documents = documents::of_batch(batch, &self.sink.context.cluster);
+        let version = self.sink.settings.schema_version;
+        let documents = documents::of_batch(batch, &self.sink.context.cluster, version);
         match (batch.last(), self.queue.back_mut()) {
             (None, _) => {}
             // Batches that arrive during a write share the next request.

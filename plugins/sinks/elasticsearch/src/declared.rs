@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use client::{secrets::BasicAuth, tls::TlsFiles};
 use futures_util::future::{BoxFuture, FutureExt, ready};
-use kit::sink::{DeclaredSink, EventSink, SinkContext, SinkError};
+use kit::sink::{DeclaredSink, EventSink, SinkContext, SinkError, platform::SchemaVersion};
 use model::{
     Millis,
     kind::{FileContent, Key, KeyProblems, ValueType},
@@ -39,6 +39,7 @@ pub(crate) struct Settings {
     pub(crate) api_key_file: Option<String>,
     pub(crate) metrics_interval: Millis,
     pub(crate) metrics_retention: Millis,
+    pub(crate) schema_version: SchemaVersion,
 }
 
 impl Settings {
@@ -82,6 +83,7 @@ sinks:
             "A metrics index is deleted this long after the end of its day.",
         )
         .defaults_to("30d"),
+        SchemaVersion::KEY,
     ];
 
     fn validate(document: &Map<String, Value>, found: &mut KeyProblems) {

@@ -3,7 +3,10 @@
 //! Labels are one array of `key=value`. As fields, `app` would collide with `app.kubernetes.io/name`, and many keys
 //! would exceed the server's limit of fields.
 
-use kit::sink::{Batch, Gap, platform};
+use kit::sink::{
+    Batch, Gap,
+    platform::{self, SchemaVersion},
+};
 use model::{
     Offset, Resource, ResourceId, ResourceType, ShardId,
     event::{ClusterIdentity, Description, Event, EventKind},
@@ -38,7 +41,11 @@ impl Document {
 }
 
 /// Every event goes to the events index, and a change of health also to the health index.
-pub(crate) fn of_batch(batch: &Batch, cluster: &ClusterIdentity) -> Vec<Document> {
+pub(crate) fn of_batch(
+    batch: &Batch,
+    cluster: &ClusterIdentity,
+    version: SchemaVersion,
+) -> Vec<Document> {
     let mut documents = Vec::from_iter(batch.gap.map(|gap| of_gap(gap, batch.shard, cluster)));
     for event in &batch.events {
         let id = event.id(cluster);
@@ -54,7 +61,7 @@ pub(crate) fn of_batch(batch: &Batch, cluster: &ClusterIdentity) -> Vec<Document
             documents.push(document(Family::Health, &source));
         }
         if let (Some(Value::Object(lifecycle)), Some(fields)) =
-            (platform::lifecycle(event, cluster), source.as_object_mut())
+            (platform::lifecycle(event, cluster, version), source.as_object_mut())
         {
             fields.extend(lifecycle);
         }
@@ -63,9 +70,13 @@ pub(crate) fn of_batch(batch: &Batch, cluster: &ClusterIdentity) -> Vec<Document
     documents
 }
 
-pub(crate) fn of_metrics(resource: &Resource, cluster: &ClusterIdentity) -> Option<Document> {
+pub(crate) fn of_metrics(
+    resource: &Resource,
+    cluster: &ClusterIdentity,
+    version: SchemaVersion,
+) -> Option<Document> {
     let Resource { spec, state, .. } = resource;
-    let mut source = platform::metrics(resource, cluster)?;
+    let mut source = platform::metrics(resource, cluster, version)?;
     source["resource"] = describe(&spec.id, spec.resource_type, Some(&(&**spec).into()));
     source["values"] = state.metrics.iter().collect();
     Some(Document {

@@ -64,7 +64,9 @@ impl<'a> KafkaConnection<'a> {
         let events = gap.into_iter().chain(batch.events.iter().map(|e| e.to_cloudevent(cluster)));
         pending.events.extend(events.map(|event| message::from_event(&event, self.epoch)));
         if self.sink.declared.lifecycle_topic.is_some() {
-            let documents = batch.events.iter().filter_map(|e| platform::lifecycle(e, cluster));
+            let version = self.sink.declared.schema_version;
+            let documents =
+                batch.events.iter().filter_map(|e| platform::lifecycle(e, cluster, version));
             pending.lifecycle.extend(documents.map(|one| message::from_document(&one, cluster)));
         }
         pending.last = batch.last().unwrap_or(pending.last);

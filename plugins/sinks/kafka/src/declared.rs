@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use futures_util::future::{BoxFuture, FutureExt, ready};
 use kafka::{Kafka, Settings, keys};
-use kit::sink::{DeclaredSink, EventSink, SinkContext, SinkError};
+use kit::sink::{DeclaredSink, EventSink, SinkContext, SinkError, platform::SchemaVersion};
 use model::{
     kind::{Key, KeyProblems},
     spec::Origin,
@@ -21,6 +21,7 @@ pub(crate) struct Declared {
     pub(crate) topic: String,
     pub(crate) lifecycle_topic: Option<String>,
     pub(crate) metrics_topic: Option<String>,
+    pub(crate) schema_version: SchemaVersion,
 }
 
 impl DeclaredSink for Declared {
@@ -43,13 +44,14 @@ sinks:
         Key::new(
             "lifecycle_topic",
             keys::TOPIC_NAME,
-            "A topic for lifecycle messages: created, started, stopped and deleted.",
+            "A topic for lifecycle messages, such as created, started, stopped and deleted.",
         ),
         Key::new(
             "metrics_topic",
             keys::TOPIC_NAME,
             "A topic for the latest measurements of each resource, sent every 30 s.",
         ),
+        SchemaVersion::KEY,
         keys::TLS,
         keys::SASL,
     ];

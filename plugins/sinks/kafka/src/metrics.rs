@@ -37,7 +37,9 @@ async fn send(sink: &KafkaSink, topic: &str, shard: ShardId, sent: &Sent) -> Res
         let messages: Vec<Message> = chunk
             .iter()
             .filter(|resource| sent.get(&resource.spec.id) != Some(&resource.state.last_updated))
-            .filter_map(|resource| platform::metrics(resource, cluster))
+            .filter_map(|resource| {
+                platform::metrics(resource, cluster, sink.declared.schema_version)
+            })
             .map(|document| message::from_document(&document, cluster))
             .collect();
         partition.produce(&messages).await?;

@@ -37,7 +37,7 @@ async fn open(kafka: &Kafka, topic: &str) -> Result<Arc<dyn EventSink>> {
         resources: Arc::new(NoResources),
     };
     Ok(sink_kafka::KIND
-        .open(&json!({"brokers": [kafka.address()], "topic": topic}), context)
+        .open(&json!({"brokers": [kafka.address()], "topic": topic, "schema_version": 2}), context)
         .await?)
 }
 
