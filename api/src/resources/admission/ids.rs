@@ -12,10 +12,6 @@ use crate::{
     state::ApiState,
 };
 
-/// The first parts of the ids that cloud sources use. An account follows, and not the source's name.
-const CLOUD_PREFIXES: [&str; 8] =
-    ["instance", "volume", "balancer", "target", "group", "subnet", "nat", "vpn"];
-
 pub(super) fn check(api: &ApiState, spec: &ResourceSpec) -> Result<(), ApiError> {
     let stored = api.shards().local_resource(&spec.id);
     let conflict = |spec: &ResourceSpec| reserved::id_conflict(spec, api.kinds());
@@ -49,10 +45,22 @@ fn belongs_to_others(api: &ApiState, id: &ResourceId) -> bool {
         ["host", agent] => is_hidden(agent_id(agent)),
         // No source uses this prefix, and the ids of users often name an environment after it.
         ["endpoint", ..] => false,
-        [prefix, account, _] if CLOUD_PREFIXES.contains(&prefix) && is_monitored(api, account) => {
-            true
-        }
+        [prefix, account, name] if is_cloud_id(prefix, name) && is_monitored(api, account) => true,
         ["cluster", source] | [_, source, _] => is_hidden(ResourceId::of_source(source)),
+        _ => false,
+    }
+}
+
+/// Returns true if a cloud source may declare `PREFIX:ACCOUNT:NAME`. The source's `kinds` do not matter, because a team
+/// would keep an id that it took before the kind was enabled.
+fn is_cloud_id(prefix: &str, name: &str) -> bool {
+    match prefix {
+        "instance" | "volume" | "balancer" | "target" | "group" => true,
+        "subnet" | "nat" | "vpn" => {
+            let is_aws_id = name.split_once('-').is_some_and(|(kind, _)| kind == prefix);
+            // Google's names start with a region, and Azure's with a resource group.
+            is_aws_id || name.contains(':')
+        }
         _ => false,
     }
 }

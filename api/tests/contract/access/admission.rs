@@ -130,6 +130,12 @@ async fn ids_that_the_agents_and_sources_of_others_declare_are_reserved() {
     {
         assert_eq!(red.claim(id).await.status, 201, "{id}");
     }
+    for kind in ["subnet", "nat", "vpn"] {
+        for id in [format!("{kind}:1234:{kind}-0a1b2c3d"), format!("{kind}:1234:us-east1:main")] {
+            assert!(red.claim(&id).await.problem(403).contains("is reserved"), "{id}");
+        }
+        assert_eq!(red.claim(&format!("{kind}:1234:berlin-office")).await.status, 201, "{kind}");
+    }
     red.put("source:east:web", source("east:web", &json!({"kafka": {}}))).await.problem(400);
 }
 
