@@ -44,12 +44,16 @@ pub(super) async fn delete_series(
     if range.is_empty() {
         return Err(PrometheusError::parameter("end", "it must not be before start"));
     }
+    let is_local_only = params.flag("local_only")?;
     let before =
         json!({"match": matches, "start": params.text("start"), "end": params.text("end")});
     let selectors =
         history.query(QUERY_TIMEOUT, move |context| params.selectors(&context)).await??;
     api.write_audit_record(Object { name: "series", before, after: Value::Null }).await?;
     history.delete_series(selectors.clone(), range.clone()).await?;
+    if is_local_only {
+        return Ok(StatusCode::NO_CONTENT);
+    }
     // Without a start, VictoriaMetrics would only look at recent series.
     let range = (*range.start()).max(1)..=*range.end();
     let remains = history
@@ -57,7 +61,7 @@ pub(super) async fn delete_series(
     match remains.await? {
         Ok(false) => Ok(StatusCode::NO_CONTENT),
         Ok(true) => Err(PrometheusError::conflict(
-            "the series are deleted on the nodes, but the external store still has them, and queries return them; delete them with the store's own tools",
+            "the series are deleted on the nodes, but the external store still has them, and queries return them; delete them with the store's own tools, or pass local_only=true to leave them there",
         )),
         Err(reason) => Err(PrometheusError::unavailable(format!(
             "the series are deleted on the nodes, but the external store may still have them: {reason}"

@@ -106,6 +106,13 @@ impl Params {
         self.read(name, "duration", span)
     }
 
+    /// Returns a parameter that is `true` or `false`, and false if it is absent.
+    pub(super) fn flag(&self, name: &str) -> Result<bool, PrometheusError> {
+        Ok(self
+            .read(name, "boolean (true or false)", |text| text.parse::<bool>().ok())?
+            .unwrap_or(false))
+    }
+
     pub(super) fn timeout(&self) -> Result<Duration, PrometheusError> {
         let millis = self.span("timeout")?.map(|millis| millis.max(0).cast_unsigned());
         Ok(millis.map_or(history::QUERY_TIMEOUT, Duration::from_millis))

@@ -212,6 +212,46 @@ async fn with_read_url_a_rule_reads_beyond_the_local_retention() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn with_read_url_a_local_deletion_succeeds_whatever_the_store_has() -> Result<()> {
+    let store = Store::start().await?;
+    let (node, api) = start(&json!({"read_url": store.section()["read"]})).await?;
+    for target in [&api, &store.api] {
+        target.write(&body("queue", &[("a", now(), 1.0)])).await?;
+    }
+    let is_on_node = async || {
+        let page = node.client().get("/federate?match[]=queue").await?.success()?;
+        anyhow::Ok(page.text.contains("queue"))
+    };
+    let delete = async |local_only| {
+        let form = [("match[]", "queue"), ("local_only", local_only)];
+        anyhow::Ok(api.post_form("admin/tsdb/delete_series", &form).await?.status)
+    };
+    assert_eq!(delete("maybe").await?, 400);
+    assert!(is_on_node().await?);
+    assert_eq!(delete("true").await?, 204);
+    assert!(!is_on_node().await?);
+    assert_eq!(delete("false").await?, 409);
+
+    *store.fault.lock() = Some(Fault::Partial);
+    assert_eq!(delete("true").await?, 204);
+    assert_eq!(delete("false").await?, 503);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn with_read_url_a_query_can_accept_a_partial_result() -> Result<()> {
+    let store = Store::start().await?;
+    let (_node, api) = start(&json!({"read_url": store.section()["read"]})).await?;
+    *store.fault.lock() = Some(Fault::PartialIfAccepted);
+    assert_eq!(api.post_form("query", &[("query", "queue")]).await?.status, 503);
+
+    let form = [("query", "queue"), ("partial_response", "true")];
+    let result = api.post_form("query", &form).await?.success()?.json();
+    assert!(result["warnings"][0].is_string(), "{result}");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_rejected_series_holds_only_its_own_alert_and_every_node_says_so() -> Result<()> {
     let store = Store::start().await?;
     let (page, served) = tokio::sync::watch::channel("heat{id=\"a\"} 9\nheat{id=\"b\"} 9\n");

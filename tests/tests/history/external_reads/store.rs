@@ -22,6 +22,8 @@ use crate::support::start;
 pub(super) enum Fault {
     Empty,
     Partial,
+    /// An error, unless the query has `partial_response=true`.
+    PartialIfAccepted,
     Hanging,
 }
 
@@ -82,13 +84,16 @@ impl Store {
                 self.api.send_samples(with_tenant(body)?).await?
             }
             Some(Fault::Hanging) => std::future::pending().await,
+            Some(Fault::PartialIfAccepted) if !accepts_partial(body) => {
+                return Ok((StatusCode::SERVICE_UNAVAILABLE, String::new()));
+            }
             Some(fault) => {
                 let data = if uri.path().contains("query") {
                     json!({"resultType": "vector", "result": []})
                 } else {
                     json!([])
                 };
-                let body = json!({"status": "success", "isPartial": matches!(fault, Fault::Partial), "data": data});
+                let body = json!({"status": "success", "isPartial": !matches!(fault, Fault::Empty), "data": data});
                 return Ok((StatusCode::OK, body.to_string()));
             }
             None if method == Method::GET => {
@@ -101,6 +106,12 @@ impl Store {
         };
         Ok((response.status, response.text))
     }
+}
+
+/// Takes the first value of the parameter, as Go's `FormValue` does.
+fn accepts_partial(form: &[u8]) -> bool {
+    let form = String::from_utf8_lossy(form);
+    form.split('&').find_map(|pair| pair.strip_prefix("partial_response=")) == Some("true")
 }
 
 fn with_tenant(body: &[u8]) -> Result<Vec<u8>> {
