@@ -76,20 +76,20 @@ pub(crate) struct Groups {
     disk_space: Option<Arc<DiskSpace>>,
     disk_monitor: DiskMonitor,
     pub(crate) data_dir: Option<PathBuf>,
-    _lock: Option<DirectoryLock>,
+    pub(crate) lock: Option<Arc<DirectoryLock>>,
 }
 
 impl Groups {
     /// Opens the data directory. An empty one bootstraps a single-node cluster, unless the node is joining. Waits until
     /// this node leads every group of which it is the sole voter.
     pub(crate) async fn open(options: Options) -> Result<Self, OpenError> {
-        let lock = options.data_dir.as_deref().map(DirectoryLock::take).transpose()?;
+        let lock = options.data_dir.as_deref().map(DirectoryLock::take).transpose()?.map(Arc::new);
         let gauged = open::measure_disk_space(&options)?;
         let space = gauged.as_ref().map(|(room, _)| Arc::clone(room));
         let identity = open::identify(&options)?;
         let side_file = options.data_dir.as_deref().map(WatermarkFile::new);
         let synced = watermark_writer::read(side_file.as_ref(), options.accept_data_loss)?;
-        let disk = open::open_disk(&options).await?;
+        let disk = open::open_disk(&options, lock.clone()).await?;
         let workers = open::start_workers(&options, &disk)?;
         let clock = Arc::new(ClusterClock::new(Arc::clone(&options.clock)));
         let shared = Shared {
@@ -148,7 +148,7 @@ impl Groups {
             disk_space: space,
             disk_monitor,
             data_dir: options.data_dir.clone(),
-            _lock: lock,
+            lock,
         };
         let bootstrapped = opened.bootstrap().await;
         if let Err(error) = bootstrapped.and_then(|()| opened.mark_bootstrapped(&options.data_dir))

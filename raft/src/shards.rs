@@ -60,6 +60,16 @@ impl Shards {
         Box::pin(self.groups().close())
     }
 
+    /// Closes, and waits until the data directory can be opened again, which is when all clones have been dropped.
+    pub async fn close_and_unlock(self) {
+        self.close().await;
+        let released = self.groups().lock.as_ref().map(|lock| lock.released.clone());
+        drop(self);
+        if let Some(released) = released {
+            released.cancelled().await;
+        }
+    }
+
     /// Returns the cluster's identity.
     #[must_use]
     pub fn cluster(&self) -> &ClusterIdentity {

@@ -179,8 +179,7 @@ async fn everything_acknowledged_survives_a_restart() {
         Shards::open(on_disk(directory.path())).await.err(),
         Some(OpenError::InUse(_))
     ));
-    shards.close().await;
-    drop(shards);
+    shards.close_and_unlock().await;
     let shards = Shards::open(on_disk(directory.path())).await.unwrap();
     assert_eq!(shards.cluster(), &cluster);
     let query = ListQuery { limit: 100, ..ListQuery::default() };

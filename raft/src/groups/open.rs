@@ -15,7 +15,7 @@ use crate::{
     store::{
         disk::{Disk, RocksDisk},
         disk_space::{DiskGauge, DiskSpace, gauge_of},
-        identity::Identity,
+        identity::{DirectoryLock, Identity},
         keys::Keys,
         log::LogStore,
         permissions::{STORE, make_private},
@@ -173,7 +173,10 @@ pub(super) fn measure_disk_space(
     Ok(Some((Arc::new(space), gauge)))
 }
 
-pub(super) async fn open_disk(options: &Options) -> Result<Arc<dyn Disk>, OpenError> {
+pub(super) async fn open_disk(
+    options: &Options,
+    lock: Option<Arc<DirectoryLock>>,
+) -> Result<Arc<dyn Disk>, OpenError> {
     if let Some(disk) = &options.disk {
         return Ok(Arc::clone(disk));
     }
@@ -189,5 +192,5 @@ pub(super) async fn open_disk(options: &Options) -> Result<Arc<dyn Disk>, OpenEr
             }
             _ => OpenError::Io { path, source },
         })?;
-    Ok(Arc::new(disk))
+    Ok(Arc::new(disk.holding(lock)))
 }

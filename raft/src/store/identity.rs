@@ -9,6 +9,7 @@ use std::{
 
 use model::{NodeId, WallTime, event::ClusterIdentity};
 use serde::{Deserialize, Serialize};
+use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
 use super::permissions;
@@ -197,7 +198,17 @@ impl Identity {
 /// An exclusive lock on a data directory. The system releases it when the process exits.
 #[derive(Debug)]
 pub(crate) struct DirectoryLock {
-    _file: File,
+    file: File,
+    /// Cancelled once the directory can be locked again.
+    pub(crate) released: CancellationToken,
+}
+
+impl Drop for DirectoryLock {
+    fn drop(&mut self) {
+        // Closing the file is not enough while a child process that is being started has a copy of it.
+        let _ = self.file.unlock();
+        self.released.cancel();
+    }
 }
 
 impl DirectoryLock {
@@ -213,7 +224,7 @@ impl DirectoryLock {
         match file.try_lock() {
             Ok(()) => {
                 permissions::restrict(directory);
-                Ok(Self { _file: file })
+                Ok(Self { file, released: CancellationToken::new() })
             }
             Err(TryLockError::WouldBlock) => Err(OpenError::InUse(directory.to_owned())),
             Err(TryLockError::Error(source)) => Err(OpenError::Io { path, source }),

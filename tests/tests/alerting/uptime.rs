@@ -110,7 +110,8 @@ impl Monitor {
         stop.cancel();
         pager.stop().await;
         history.stop().await;
-        shards.close().await;
+        drop((pager, history));
+        shards.close_and_unlock().await;
     }
 }
 

@@ -66,8 +66,7 @@ async fn integration_pulsar_a_reset_does_not_let_a_rolled_back_shard_publish_con
         declare(&shards, numbers).await?;
         caught_up(&shards).await?;
         publishing.stop().await?;
-        shards.close().await;
-        drop(shards);
+        shards.close_and_unlock().await;
         copy_to.map_or(Ok(()), |older| copy(&data, older))?;
     }
     fs::remove_dir_all(&data)?;

@@ -25,13 +25,11 @@ fn copy(from: &Path, to: &Path) {
 async fn went_back(path: &Path, clock: &Arc<ManualClock>) {
     let shards = Shards::open(on_disk(path, 1, clock)).await.unwrap();
     declare(&shards, "a").await.unwrap();
-    shards.close().await;
-    drop(shards);
+    shards.close_and_unlock().await;
     copy(&path.join("raft"), &path.join("older"));
     let shards = Shards::open(on_disk(path, 1, clock)).await.unwrap();
     declare(&shards, "b").await.unwrap();
-    shards.close().await;
-    drop(shards);
+    shards.close_and_unlock().await;
     fs::remove_dir_all(path.join("raft")).unwrap();
     fs::rename(path.join("older"), path.join("raft")).unwrap();
 }
@@ -60,8 +58,7 @@ async fn semantics_26_a_rolled_back_log_is_rejected_until_the_loss_is_accepted()
     let incarnation = shards.cluster().incarnation;
     assert!(incarnation > 1, "ids of lost events are not used again");
     declare(&shards, "c").await.unwrap();
-    shards.close().await;
-    drop(shards);
+    shards.close_and_unlock().await;
     let shards = Shards::open(on_disk(path, 1, &clock)).await.unwrap();
     assert!(holds(&shards, "a") && holds(&shards, "c"));
     assert_eq!(shards.cluster().incarnation, incarnation, "the incarnation is stable");
@@ -86,8 +83,7 @@ async fn semantics_26_state_ahead_of_its_log_is_not_data_loss() {
     let (path, clock) = (directory.path(), Arc::new(ManualClock::default()));
     let shards = Shards::open(on_disk(path, 1, &clock)).await.unwrap();
     declare(&shards, "a").await.unwrap();
-    shards.close().await;
-    drop(shards);
+    shards.close_and_unlock().await;
     let disk = RocksDisk::open(&path.join("raft")).unwrap();
     let mut batch = Batch::default();
     for group in 0..=1 {
@@ -100,8 +96,7 @@ async fn semantics_26_state_ahead_of_its_log_is_not_data_loss() {
     let shards = Shards::open(on_disk(path, 1, &clock)).await.unwrap();
     assert!(holds(&shards, "a"));
     declare(&shards, "b").await.unwrap();
-    shards.close().await;
-    drop(shards);
+    shards.close_and_unlock().await;
     let shards = Shards::open(on_disk(path, 1, &clock)).await.unwrap();
     assert!(holds(&shards, "a") && holds(&shards, "b"));
     shards.close().await;

@@ -218,8 +218,7 @@ async fn semantics_19_a_version_with_a_missing_part_is_not_adopted_and_parts_sur
     let reply = shards.propose(ShardId(0), adopt()).await.unwrap().reply;
     assert_eq!(reply, Reply::Rejected(Rejection::NotStaged(1)));
     assert_eq!(declared(&shards), [""; 0]);
-    shards.close().await;
-    drop(shards);
+    shards.close_and_unlock().await;
     let shards = Shards::open(on_disk(path, 1, &clock)).await.unwrap();
     shards.propose(ShardId(0), part(1, "b")).await.unwrap();
     let reply = shards.propose(ShardId(0), adopt()).await.unwrap().reply;
@@ -239,8 +238,7 @@ async fn the_last_twenty_configurations_are_retained_and_the_newest_survives_a_r
     let (from, _) = replica.keys.all(Kind::Config);
     let retained = stored(&replica.store, Space::State, replica.keys);
     assert_eq!(retained.iter().filter(|(key, _)| key.starts_with(&from)).count(), 20);
-    shards.close().await;
-    drop(shards);
+    shards.close_and_unlock().await;
     let shards = Shards::open(on_disk(path, 1, &clock)).await.unwrap();
     let status = shards.config().await.unwrap().value;
     assert_eq!((status.version, status.digest.as_str()), (23, "d22"));

@@ -72,8 +72,7 @@ async fn everything_is_served_after_a_snapshot_a_purge_and_a_restart() {
     assert_eq!(before.rows.len(), 40);
     assert!(before.coverage.coverage.adds_up() && before.events.len() > 80);
     let cursor = shards.cursor();
-    shards.close().await;
-    drop(shards);
+    shards.close_and_unlock().await;
     for _ in 0..2 {
         let shards = Shards::open(on_disk(path, 2, &clock)).await.unwrap();
         for group in &shards.groups().all {
@@ -82,7 +81,7 @@ async fn everything_is_served_after_a_snapshot_a_purge_and_a_restart() {
         }
         assert_eq!(served(&shards).await, before);
         shards.check_cursor(&cursor).await.unwrap();
-        shards.close().await;
+        shards.close_and_unlock().await;
     }
     let shards = Shards::open(on_disk(path, 2, &clock)).await.unwrap();
     clock.pass(1_000);
@@ -130,6 +129,24 @@ async fn a_running_group_returns_complete_snapshots_after_a_fresh_start_and_a_re
             let content = install_batch(group.replica.keys, &snapshot.snapshot).unwrap();
             assert!(content.0.len() > 1, "start {start}");
         }
-        shards.close().await;
+        shards.close_and_unlock().await;
     }
+}
+
+#[tokio::test]
+async fn a_directory_is_unlocked_only_once_no_task_has_the_database() {
+    let directory = tempfile::tempdir().unwrap();
+    let clock = Arc::new(ManualClock::default());
+    let open = || Shards::open(on_disk(directory.path(), 1, &clock));
+    let shards = open().await.unwrap();
+    let disk = Arc::clone(shards.groups().meta().replica.store.disk());
+    let released = shards.groups().lock.as_ref().unwrap().released.clone();
+    shards.close().await;
+    drop(shards);
+    assert!(matches!(open().await.err(), Some(OpenError::InUse(_))));
+    assert!(!released.is_cancelled());
+
+    drop(disk);
+    released.cancelled().await;
+    open().await.unwrap().close().await;
 }

@@ -67,8 +67,7 @@ async fn semantics_12_a_restored_cluster_has_a_new_incarnation_and_reuses_no_log
     assert!(after > position + MAX_TERM_JUMP / 2, "{after} follows {position}");
     let all = dump(&restored).await;
     assert!(all.len() > before.len());
-    restored.close().await;
-    drop(restored);
+    restored.close_and_unlock().await;
     let restored = Shards::open(on_disk(&path, SHARDS, &clock)).await.unwrap();
     assert_eq!(dump(&restored).await, all, "the state survives a restart");
     restored.close().await;

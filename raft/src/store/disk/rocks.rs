@@ -1,6 +1,6 @@
 //! RocksDB, configured to detect corruption instead of serving it.
 
-use std::{io, ops::ControlFlow, path::Path};
+use std::{io, ops::ControlFlow, path::Path, sync::Arc};
 
 use rocksdb::{
     BlockBasedOptions, Cache, ColumnFamily, ColumnFamilyDescriptor, DB, DBCompressionType,
@@ -10,7 +10,7 @@ use rocksdb::{
 };
 
 use super::{Batch, Disk, Space, View, Visit, Write, cause::Cause, current, torn};
-use crate::{bug, failpoint};
+use crate::{bug, failpoint, store::identity::DirectoryLock};
 
 const LOG: &str = "log";
 const STATE: &str = "state";
@@ -29,6 +29,8 @@ const LEVEL_0_FILES: i32 = 8;
 pub struct RocksDisk {
     db: DB,
     cause: Cause,
+    /// Declared last, so that the directory stays locked until the database is closed.
+    _lock: Option<Arc<DirectoryLock>>,
 }
 
 impl RocksDisk {
@@ -45,7 +47,12 @@ impl RocksDisk {
         torn::repair(path)?;
         let db =
             DB::open_cf_descriptors(&database_options(), path, families).map_err(to_io_error)?;
-        Ok(Self { db, cause: Cause::default() })
+        Ok(Self { db, cause: Cause::default(), _lock: None })
+    }
+
+    /// Keeps the data directory locked for as long as the database is open.
+    pub(crate) fn holding(self, lock: Option<Arc<DirectoryLock>>) -> Self {
+        Self { _lock: lock, ..self }
     }
 
     fn family(&self, space: Space) -> &ColumnFamily {
