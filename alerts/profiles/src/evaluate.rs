@@ -48,6 +48,8 @@ pub struct ScrapeTarget {
     pub interval: Millis,
     /// The resources without which it cannot be scraped, such as an agent.
     pub parents: Vec<ResourceId>,
+    /// The HTTP check of its URL, which pages while the target is down.
+    pub check: Option<ResourceId>,
 }
 
 /// The inputs of one round.

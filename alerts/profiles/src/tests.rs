@@ -89,7 +89,7 @@ impl World {
                 job: "j".into(),
                 labels,
                 interval: INTERVAL,
-                parents: Vec::new(),
+                ..ScrapeTarget::default()
             }],
             has_discovered: true,
             page: page.into(),
@@ -397,4 +397,23 @@ fn mistakes_are_named() {
             "{pointer}: {problems:?}"
         );
     }
+}
+
+#[test]
+fn the_check_of_an_exporter_is_a_parent_only_while_its_scrapes_fail() {
+    let check: model::ResourceId = "endpoint:a".parse().unwrap();
+    let parents = |world: &World| world.row(SERVER).report.spec.depends_on.clone();
+    let mut world = World::healthy();
+    world.targets[0].check = Some(check.clone());
+    world.run(5, &[("mq_up", 0.0)]);
+    assert!(parents(&world).is_empty());
+
+    world.run(2, &[("up", 0.0)]);
+    world.change_leader();
+    world.run(2, &[]);
+    assert_eq!(parents(&world), [check]);
+
+    world.run(5, &[("up", 1.0)]);
+    assert!(parents(&world).is_empty());
+    assert_eq!(world.paging(), [SERVER]);
 }

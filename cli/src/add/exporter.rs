@@ -4,7 +4,7 @@ use api_types::resources::editor::RecognizedExporter;
 use reqwest::StatusCode;
 use serde_json::Value;
 
-use super::{AddArgs, added_line, explain_rejection, note_first_result, pair};
+use super::{AddArgs, added_line, explain_rejection, note_first_result, pair, post};
 use crate::{
     client::Client,
     error::{CliError, Verdict},
@@ -13,6 +13,7 @@ use crate::{
         store::{self, ABSENT, Change},
     },
     output::{Output, note},
+    rows::text,
     text::{printable, printable_lines},
 };
 
@@ -49,13 +50,27 @@ pub(super) async fn create(
         if args.checks_exporter {
             note("an HTTP check would be added too; --no-scrape prints it, and --scrape omits it");
         }
-    } else if args.checks_exporter {
-        create_pair(job, declaration, client, output).await?;
-    } else {
+    } else if !args.checks_exporter {
         create_job(&job, client, output).await?;
+    } else if found.error.is_none()
+        && let Some(reason) = check_failure(declaration, client).await
+    {
+        // The exporter is slow, or needs the headers of a scrape, so its check would page falsely.
+        create_job(&job, client, output).await?;
+        note(&printable(&format!(
+            "warning: no check was added, because only scrapes succeed: {reason}"
+        )));
+    } else {
+        create_pair(job, declaration, client, output).await?;
     }
     note(&printable(&summary(&found)));
     Ok(if args.dry_run && found.error.is_some() { Verdict::Bad } else { Verdict::Good })
+}
+
+/// Runs the check once, and returns the reason if it is CRITICAL.
+async fn check_failure(declaration: &Value, client: &Client) -> Option<String> {
+    let result = post(client, "test", declaration).await.ok()?;
+    (result["health_status"] == "CRITICAL").then(|| text(&result, "reason").to_owned())
 }
 
 async fn create_job(job: &Change, client: &Client, output: &Output) -> Result<(), CliError> {

@@ -113,8 +113,10 @@ pub struct TargetState {
     pub agent: Option<String>,
     /// True if it is not scraped now, as while its agent is disconnected. `error` says why.
     pub is_unmonitored: bool,
-    /// Its agent, the resource from which it was discovered, and its HTTP check.
+    /// Its agent, and the resource from which it was discovered.
     pub parents: Vec<ResourceId>,
+    /// The HTTP check of its URL.
+    pub check: Option<ResourceId>,
     /// Labels added to its series.
     pub labels: Labels,
     /// Scrape URL, with secrets redacted.
@@ -138,10 +140,8 @@ impl TargetState {
             scope: plan.job.scope.clone(),
             agent: plan.agent().map(str::to_owned),
             is_unmonitored: plan.place == Place::Nowhere,
-            parents: [plan.agent().map(agent_id), plan.resource.clone(), plan.check.clone()]
-                .into_iter()
-                .flatten()
-                .collect(),
+            parents: plan.agent().map(agent_id).into_iter().chain(plan.resource.clone()).collect(),
+            check: plan.check.clone(),
             labels: target.labels.clone(),
             url: model::redact::url(&target.url),
             interval: plan.interval,

@@ -86,3 +86,17 @@ async fn the_check_is_the_root_cause_for_the_exporter_at_its_url() -> Result<()>
     ensure!(cli(&node, &format!("{add} --no-scrape")).is_err(), "an edited check was replaced");
     Ok(())
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_exporter_that_responds_only_to_scrapes_gets_no_check() -> Result<()> {
+    let exporter = receiver(|request| {
+        let accepted = request.headers.get("accept").and_then(|value| value.to_str().ok());
+        let is_scrape = accepted.is_some_and(|types| types.contains("text/plain"));
+        Reply::of(if is_scrape { 200 } else { 406 }, "mock 1\n")
+    })?;
+    let (node, add) = start(&exporter.url).await?;
+    cli(&node, &add)?;
+    cli(&node, "scrape-job get site")?;
+    ensure!(cli(&node, "resource get site").is_err(), "the check would page falsely");
+    Ok(())
+}

@@ -24,6 +24,9 @@ pub(super) struct Gap {
     pub(super) cause: Option<ResourceId>,
     /// The time after which the resource's own CRITICAL rule explains it.
     pub(super) explained_after: Option<Millis>,
+    /// The check of an exporter that is down. It is a parent only during the gap, because a check that fails while
+    /// scrapes succeed must not suppress what they find.
+    pub(super) check: Option<ResourceId>,
 }
 
 /// The thing that gaps have in common if they are one problem.
@@ -41,7 +44,7 @@ pub(super) enum Group {
 
 impl Gap {
     pub(super) fn new(reason: String, group: Group) -> Self {
-        Self { reason, group, cause: None, explained_after: None }
+        Self { reason, group, cause: None, explained_after: None, check: None }
     }
 
     /// Returns the gap of a target that is not up.
@@ -52,7 +55,7 @@ impl Gap {
             let reason = format!(
                 "{exporter} is down: its scrapes fail. Check that it runs, and see the error under Metrics › Scrape jobs"
             );
-            return Self::new(reason, Group::Exporter(key));
+            return Self { check: target.check.clone(), ..Self::new(reason, Group::Exporter(key)) };
         }
         let agent = target.parents.iter().find(|id| id.as_str().starts_with("agent:"));
         let advice = agent

@@ -56,6 +56,7 @@ pub(super) struct Target {
     pub(super) labels: Labels,
     pub(super) interval: Millis,
     pub(super) parents: Vec<ResourceId>,
+    pub(super) check: Option<ResourceId>,
     pub(super) state: ScrapeState,
     /// See [`crate::Job::overrides_labels`].
     pub(super) overrides_labels: bool,
@@ -129,13 +130,14 @@ pub(super) struct Targets {
 impl Targets {
     pub(super) fn declared(plan: &Plan, inputs: &Inputs<'_>) -> Self {
         let mut all = BTreeMap::new();
-        for ScrapeTarget { job, labels, interval, parents } in inputs.targets {
+        for ScrapeTarget { job, labels, interval, parents, check } in inputs.targets {
             if plan.jobs.contains_key(job) && plan.scope.includes(|name| labels.get(name)) {
                 all.entry(TargetKey::of(labels)).or_insert_with(|| Target {
                     job: Some(job.clone()),
                     labels: labels.clone(),
                     interval: *interval,
                     parents: parents.clone(),
+                    check: check.clone(),
                     state: ScrapeState::NotScraped,
                     overrides_labels: plan.jobs[job].overrides_labels,
                     other_job: None,
@@ -180,6 +182,7 @@ impl Targets {
                 labels: labels.clone(),
                 interval: inputs.push_interval,
                 parents: Vec::new(),
+                check: None,
                 state: ScrapeState::NotScraped,
                 overrides_labels: true,
                 other_job: jobs.get(&labels).copied().map(str::to_owned),

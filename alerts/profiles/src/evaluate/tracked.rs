@@ -185,6 +185,12 @@ impl Tracked {
         }
         let observation =
             SourceObservation { note: String::new(), faults, metrics: self.metrics.clone() };
-        Some(Report { spec: Arc::clone(&self.spec), observation })
+        let mut spec = Arc::clone(&self.spec);
+        if let Some(Gap { check: Some(check), .. }) = &self.gap
+            && !spec.depends_on.contains(check)
+        {
+            Arc::make_mut(&mut spec).depends_on.push(check.clone());
+        }
+        Some(Report { spec, observation })
     }
 }

@@ -193,6 +193,7 @@ fn round(
         labels: target.labels,
         interval: target.interval,
         parents: target.parents,
+        check: target.check,
     });
     let round = evaluator.evaluate(&Inputs {
         store: &store,
