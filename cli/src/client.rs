@@ -301,6 +301,12 @@ impl Client {
         complete: impl Fn(RequestBuilder) -> RequestBuilder,
     ) -> Result<Response, CliError> {
         let response = self.exchange(http, method, url.clone(), &complete).await?;
+        // The node's own error, an unknown path, would suggest that it is too old.
+        if response.status() == StatusCode::NOT_FOUND
+            && url.path().split('/').skip(1).any(str::is_empty)
+        {
+            return Err(CliError::Failed("a name or id in the command is empty".to_owned()));
+        }
         let Some(id) = self.awaited_approval(&response) else { return Ok(response) };
         drop(response);
         Box::pin(self.until_approved(&id)).await?;

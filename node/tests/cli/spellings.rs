@@ -116,6 +116,14 @@ fn missing_incident_id_does_not_delete_a_status_page_with_incidents() {
 }
 
 #[test]
+fn an_empty_id_is_reported_as_such() {
+    let path = "/api/v1/status-pages/shop/incidents/";
+    let server = Server::start(vec![(path.to_owned(), Canned::empty(404))]);
+    let run = server.run(&["status-page", "delete", "shop", ""]);
+    assert!(run.code == 1 && run.stderr.contains("is empty"), "{run:?}");
+}
+
+#[test]
 fn help_is_short_and_neither_it_nor_completion_offers_former_spellings() {
     let help = bellwether(&["--help"]).stdout;
     let (commands, _) = help.split_once("\nOptions:").unwrap();
