@@ -16,7 +16,6 @@ concurrency:
 
 env:
   BELLWETHER_YES: "1"
-  CARGO_INCREMENTAL: "0"
 
 jobs:
   make:

@@ -40,7 +40,11 @@ impl<'de> Deserializer<'de> for Lenient<'de> {
             Value::Object(map) => {
                 visitor.visit_map(entries(map.iter().map(|(key, value)| (key.as_str(), value))))
             }
-            scalar => scalar.deserialize_any(visitor),
+            // `Value::deserialize_any` would compile a second decoder for each type.
+            Value::Null => visitor.visit_unit(),
+            Value::Bool(flag) => visitor.visit_bool(*flag),
+            Value::Number(number) => number.deserialize_any(visitor),
+            Value::String(text) => visitor.visit_borrowed_str(text),
         }
     }
 
@@ -54,7 +58,8 @@ impl<'de> Deserializer<'de> for Lenient<'de> {
             Value::Object(_) | Value::Null => {
                 visitor.visit_map(entries(fields.iter().map(|key| (*key, &self.0[*key]))))
             }
-            other => other.deserialize_map(visitor),
+            // Leaving the error to `Value` would compile a second decoder for each type.
+            other => Err(de::Error::invalid_type(unexpected(other), &visitor)),
         }
     }
 
@@ -93,6 +98,17 @@ impl<'de> Deserializer<'de> for Lenient<'de> {
 
     forward_to_deserialize_any! {
         char bytes byte_buf unit unit_struct tuple tuple_struct identifier ignored_any
+    }
+}
+
+fn unexpected(value: &Value) -> de::Unexpected<'_> {
+    match value {
+        Value::Null => de::Unexpected::Unit,
+        Value::Bool(flag) => de::Unexpected::Bool(*flag),
+        Value::Number(_) => de::Unexpected::Other("number"),
+        Value::String(text) => de::Unexpected::Str(text),
+        Value::Array(_) => de::Unexpected::Seq,
+        Value::Object(_) => de::Unexpected::Map,
     }
 }
 

@@ -3,14 +3,14 @@
 //! Invariant: such a field costs only its own object, which stays cached and records the field and the error.
 
 use model::{HealthStatus, Millis, observation::Fault};
-use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::{Kind, Object};
 
 /// Decodes as much of an object as possible; `None` if it has no name.
 pub(crate) fn decode<K: Kind>(mut manifest: Value) -> Option<Object<K>> {
-    let read = |manifest: &Value| Object::<K>::deserialize(manifest).ok();
+    // Through text, so that this rare path compiles no decoder of its own for each kind.
+    let read = |manifest: &Value| serde_json::from_str::<Object<K>>(&manifest.to_string()).ok();
     manifest["metadata"]["name"].as_str()?;
     if let Some(object) = read(&manifest) {
         return Some(object);

@@ -7,6 +7,7 @@ use std::io::ErrorKind;
 
 use futures_util::{AsyncBufRead, AsyncBufReadExt, AsyncReadExt, Stream, stream};
 use kube::core::{Status, WatchEvent};
+use serde::Deserialize;
 use serde_json::Value;
 
 use super::Item;
@@ -35,7 +36,7 @@ pub(crate) fn events<T: Item>(
                 Err(error) => return Err(classify(kube::Error::ReadEvents(error))),
             }
         }
-        if let Some(event) = serde_json::from_slice(&line).ok().filter(has_name) {
+        if let Some(event) = decode_change(&line) {
             return Ok(Some((event, body)));
         }
         match serde_json::from_slice(&line) {
@@ -49,13 +50,32 @@ pub(crate) fn events<T: Item>(
     })
 }
 
-fn has_name<T: Item>(event: &WatchEvent<T>) -> bool {
-    match event {
-        WatchEvent::Added(item) | WatchEvent::Modified(item) | WatchEvent::Deleted(item) => {
-            item.has_name()
-        }
-        WatchEvent::Bookmark(_) | WatchEvent::Error(_) => true,
+/// An event about an object. Decoding [`WatchEvent`] would compile a second, buffering decoder for each kind.
+#[derive(Deserialize)]
+struct Change<T> {
+    r#type: ChangeType,
+    object: T,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "UPPERCASE")]
+enum ChangeType {
+    Added,
+    Modified,
+    Deleted,
+}
+
+/// Returns `None` for bookmarks, errors and unreadable objects.
+fn decode_change<T: Item>(line: &[u8]) -> Option<WatchEvent<T>> {
+    let change: Change<T> = serde_json::from_str(str::from_utf8(line).ok()?).ok()?;
+    if !change.object.has_name() {
+        return None;
     }
+    Some(match change.r#type {
+        ChangeType::Added => WatchEvent::Added(change.object),
+        ChangeType::Modified => WatchEvent::Modified(change.object),
+        ChangeType::Deleted => WatchEvent::Deleted(change.object),
+    })
 }
 
 fn decode_tolerantly<T: Item>(event: WatchEvent<Value>) -> Result<WatchEvent<T>, ApiError> {
