@@ -9,27 +9,31 @@ use std::{
 use anyhow::{Result, bail};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
+/// By default, the pause grows to this share of the time waited. Frequent polls would take the nodes' CPU time.
+const BACKOFF_DIVISOR: u32 = 20;
+/// Short enough to see a state that lasts for one check interval of a test.
+const MAX_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// How long and how often to poll.
 #[derive(Debug, Clone, Copy)]
 pub struct Wait {
     /// The time limit.
     pub limit: Duration,
-    /// The pause between two polls. A longer one disturbs a measurement less.
-    pub interval: Duration,
+    /// A fixed pause between two polls. A longer one disturbs a measurement less.
+    pub interval: Option<Duration>,
 }
 
 impl Wait {
     /// Waits for up to `limit`, at the default interval.
     #[must_use]
     pub const fn up_to(limit: Duration) -> Self {
-        Self { limit, interval: POLL_INTERVAL }
+        Self { limit, interval: None }
     }
 
     /// Changes the pause between two polls.
     #[must_use]
     pub const fn every(self, interval: Duration) -> Self {
-        Self { interval, ..self }
+        Self { interval: Some(interval), ..self }
     }
 
     /// Polls `poll` until it returns `Ok`.
@@ -53,7 +57,9 @@ impl Wait {
             if started.elapsed() >= limit {
                 bail!("timed out after {limit:?} waiting until {what}; last error: {reason:#}");
             }
-            tokio::time::sleep(interval).await;
+            let backoff =
+                (started.elapsed() / BACKOFF_DIVISOR).clamp(POLL_INTERVAL, MAX_POLL_INTERVAL);
+            tokio::time::sleep(interval.unwrap_or(backoff)).await;
         }
     }
 }

@@ -13,9 +13,8 @@ use std::{
 
 use anyhow::{Context, Result, ensure};
 use futures_util::FutureExt;
-use harness::{Client, Config, Node, agent::Agent, eventually};
+use harness::{Client, Config, Node, Wait, agent::Agent};
 use serde_json::json;
-use tokio::time::sleep;
 
 use super::{Bench, agent::token, ours};
 use crate::{
@@ -160,13 +159,14 @@ async fn measure(
 }
 
 async fn counted(matches: &impl AsyncFn() -> Result<f64>, expected: u64) -> Result<()> {
-    eventually("every match is counted once", TIMEOUT, || async {
-        sleep(POLL_INTERVAL).await;
-        let count = matches().await?;
-        ensure!(count == expected as f64, "{count} of {expected}");
-        Ok(())
-    })
-    .await
+    Wait::up_to(TIMEOUT)
+        .every(POLL_INTERVAL)
+        .until("every match is counted once", || async {
+            let count = matches().await?;
+            ensure!(count == expected as f64, "{count} of {expected}");
+            Ok(())
+        })
+        .await
 }
 
 /// Returns lines of about 105 bytes. The last one matches, so a complete count shows that all were read.

@@ -15,7 +15,7 @@ use std::{
 
 use anyhow::{Result, ensure};
 use futures_util::FutureExt;
-use harness::{Config, Node, eventually};
+use harness::{Config, Node, Wait};
 use tokio::time::sleep;
 
 use super::{
@@ -138,13 +138,15 @@ async fn catch_up(node: &Node, count: usize) -> Result<f64> {
 
 /// Waits until the server has acknowledged at least `count` events. Returns the time and their number.
 async fn published(node: &Node, count: usize) -> Result<(Instant, f64)> {
-    eventually(&format!("{count} events are published"), TIMEOUT, async || {
-        sleep(POLL_INTERVAL).await;
-        let published = node.client().metrics().await?.sum("bellwether_outbox_published_total", "");
-        ensure!(published >= count as f64, "{published} are");
-        Ok((Instant::now(), published))
-    })
-    .await
+    Wait::up_to(TIMEOUT)
+        .every(POLL_INTERVAL)
+        .until(&format!("{count} events are published"), async || {
+            let published =
+                node.client().metrics().await?.sum("bellwether_outbox_published_total", "");
+            ensure!(published >= count as f64, "{published} are");
+            Ok((Instant::now(), published))
+        })
+        .await
 }
 
 fn rate_between(first: (Instant, f64), last: (Instant, f64)) -> f64 {
