@@ -4,6 +4,8 @@
 # is a failure.
 # shellcheck shell=bash
 
+# The same default as in tests/mutate/src/seed.rs.
+export PROPTEST_RNG_SEED=${BELLWETHER_SEED:-1}
 # Selects the tests of `run_binaries`.
 libtest_arguments=()
 skip_pattern='skipped: .+: .*'
@@ -110,6 +112,7 @@ finish() {
         log "test: failed: $(paste -sd, "$work/failed")"
         grep -aE '^test .* FAILED$|^ +(FAIL|TIMEOUT|SIG[A-Z]+) \[' "$log" | sort -u >&2 || true
         print_errors >&2
+        [ -z "${BELLWETHER_SEED:-}" ] || log "test: this run had BELLWETHER_SEED=$BELLWETHER_SEED"
         status=1
     fi
     [ "$(count passed)" != 0 ] || { log "test: no test passed" && status=1; }

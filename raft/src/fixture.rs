@@ -98,12 +98,6 @@ pub(crate) fn stored(view: &dyn View, space: Space, keys: Keys) -> Stored {
     all.map(|()| found).unwrap()
 }
 
-/// Returns a random seed, or `BELLWETHER_SEED` to reproduce a failure.
-pub(crate) fn seed() -> u64 {
-    let given = std::env::var("BELLWETHER_SEED").ok().and_then(|text| text.parse().ok());
-    given.unwrap_or_else(rand::random::<u64>)
-}
-
 /// Converts a clock to the trait object that the options need.
 pub(crate) fn as_clock(clock: &Arc<ManualClock>) -> Arc<dyn Clock> {
     Arc::<ManualClock>::clone(clock)

@@ -1,6 +1,6 @@
 //! Environment settings for a test run (rounds, scale, seed), and reporting of notes and skips.
 
-use std::{io::Write, time::SystemTime};
+use std::io::Write;
 
 use rand::{SeedableRng, rngs::StdRng};
 
@@ -26,13 +26,10 @@ pub fn full_scale() -> bool {
     std::env::var("BELLWETHER_SCALE").is_ok_and(|scale| scale == "full")
 }
 
-/// Returns a random number generator and prints its seed. Set `BELLWETHER_SEED` to reproduce a run's choices.
+/// Returns a random number generator and prints its seed. `BELLWETHER_SEED` selects other choices.
 #[must_use]
 pub fn seeded(test: &str) -> (u64, StdRng) {
-    let seed = number("BELLWETHER_SEED").unwrap_or_else(|| {
-        let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
-        u64::from(now.subsec_nanos()) ^ now.as_secs()
-    });
+    let seed = mutate::seed();
     note(&format!("{test}: BELLWETHER_SEED={seed}"));
     (seed, StdRng::seed_from_u64(seed))
 }

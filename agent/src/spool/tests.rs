@@ -31,7 +31,7 @@ pub(crate) fn ids(records: &[Record]) -> Vec<i64> {
 }
 
 pub(crate) fn seeded() -> StdRng {
-    let seed = std::env::var("BELLWETHER_SEED").ok().and_then(|s| s.parse().ok()).unwrap_or(7);
+    let seed = mutate::seed();
     writeln!(io::stderr(), "BELLWETHER_SEED={seed}").unwrap();
     StdRng::seed_from_u64(seed)
 }

@@ -43,13 +43,8 @@ enum Bug {
 
 const SCHEDULES: u64 = 100_000;
 
-fn first_seed() -> u64 {
-    let given = std::env::var("BELLWETHER_SEED").ok().and_then(|text| text.parse().ok());
-    given.unwrap_or(20_261_130)
-}
-
 fn caught(bug: Bug, faults: SinkFaults) -> Option<(u64, String)> {
-    let seeds = first_seed()..first_seed() + SCHEDULES;
+    let seeds = mutate::seed()..mutate::seed() + SCHEDULES;
     let mut violations = seeds.filter_map(|seed| {
         let violation = run(&Scenario { seed, faults, bug: Some(bug) }).err()?;
         Some((seed, violation))
@@ -66,7 +61,7 @@ fn is_caught(bug: Bug, faults: SinkFaults) {
 /// Runs all schedules, and returns how often losses and fenced sessions occurred.
 fn all_hold(faults: SinkFaults) -> [u64; 2] {
     let (mut lost, mut outdated) = (0, 0);
-    for seed in first_seed()..first_seed() + SCHEDULES {
+    for seed in mutate::seed()..mutate::seed() + SCHEDULES {
         match run(&Scenario { seed, faults, bug: None }) {
             Ok(met) => (lost, outdated) = (lost + met.lost, outdated + met.outdated),
             Err(violation) => panic!("{violation}: BELLWETHER_SEED={seed}"),

@@ -23,13 +23,10 @@ use crate::{
 
 /// Maximum number of histories within which a bug must be caught.
 const MAX_HISTORIES: u64 = 200;
-/// The first seed. `BELLWETHER_SEED` overrides it.
-const FIRST_SEED: u64 = 1;
 
 #[expect(clippy::print_stderr, reason = "prints which history caught the bug, and how")]
 fn is_caught<F: Future<Output = ()>>(bug: &'static str, story: fn() -> F) {
-    let given = std::env::var("BELLWETHER_SEED").ok().and_then(|text| text.parse().ok());
-    let first: u64 = given.unwrap_or(FIRST_SEED);
+    let first = mutate::seed();
     let with_it = |seed| {
         let _bug = Bug::seed(bug);
         catch_unwind(AssertUnwindSafe(|| run(seed, story()))).err()

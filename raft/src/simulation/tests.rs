@@ -16,7 +16,7 @@ use super::{
 };
 use crate::{
     base::error::ProposeError,
-    fixture::{registration, seed, spec},
+    fixture::{registration, spec},
     group::{Role, members::MembershipError},
     shards::Shards,
 };
@@ -258,7 +258,7 @@ fn semantics_16_a_node_that_was_just_started_is_not_ready_until_it_knows_all_lea
 
 #[test]
 fn one_seed_gives_one_history() {
-    let seed = seed();
+    let seed = mutate::seed();
     for seed in (0..10).map(|n| seed.wrapping_add(n)) {
         assert_eq!(run(seed, history()), run(seed, history()), "BELLWETHER_SEED={seed}");
     }
@@ -266,18 +266,14 @@ fn one_seed_gives_one_history() {
 
 /// Runs 300 histories, or `BELLWETHER_HISTORIES`.
 #[test]
-#[expect(clippy::print_stderr, reason = "the seed reproduces a failure")]
 fn nothing_acknowledged_is_lost_in_any_history() {
-    let given = std::env::var("BELLWETHER_HISTORIES").ok().and_then(|text| text.parse().ok());
-    let (first, count): (u64, u64) = (seed(), given.unwrap_or(300));
-    let threads = thread::available_parallelism().map_or(1, |n| n.get() as u64);
-    let share = |thread: u64| {
-        for seed in (thread..count).step_by(threads as usize).map(|n| first.wrapping_add(n)) {
+    let threads = thread::available_parallelism().map_or(1, usize::from);
+    let share = |thread: usize| {
+        for seed in mutate::seeds(300).skip(thread).step_by(threads) {
             let held = catch_unwind(|| run(seed, history()));
             assert!(held.is_ok(), "reproduce with BELLWETHER_SEED={seed} BELLWETHER_HISTORIES=1");
         }
     };
-    eprintln!("{count} histories from BELLWETHER_SEED={first} on");
     thread::scope(|all| {
         let running: Vec<_> = (0..threads).map(|n| all.spawn(move || share(n))).collect();
         for thread in running {

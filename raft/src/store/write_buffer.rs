@@ -224,7 +224,7 @@ mod tests {
 
     use super::*;
     use crate::{
-        fixture::{Stored, seed, stored},
+        fixture::{Stored, stored},
         store::disk::{MemoryDisk, RocksDisk},
     };
 
@@ -240,7 +240,7 @@ mod tests {
     #[test]
     fn reads_equal_those_of_an_unbuffered_disk() {
         const ROUNDS: u64 = 300;
-        let seed = seed();
+        let seed = mutate::seed();
         let mut random = StdRng::seed_from_u64(seed);
         let keys = Keys::new(1);
         let directory = tempfile::tempdir().unwrap();

@@ -6,6 +6,7 @@
 //! Invariant: a run depends only on its corpus, mutation count and seed, so failures are reproducible.
 
 mod mutation;
+mod seed;
 
 use std::{
     any::Any,
@@ -20,9 +21,8 @@ use rand::{SeedableRng, rngs::StdRng};
 use rustix::time::{ClockId, clock_gettime};
 
 use mutation::mutate;
+pub use seed::{seed, seeds};
 
-/// The default seed; `BELLWETHER_SEED` overrides it.
-const SEED: u64 = 20_261_121;
 /// Limit on the CPU time for one input.
 const INPUT_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -41,8 +41,7 @@ struct Sample {
 /// is printed.
 pub fn short(target: &str, mutations: u32, property: impl Fn(&[u8])) {
     let samples = corpus(target);
-    let seed = std::env::var("BELLWETHER_SEED").ok().and_then(|seed| seed.parse().ok());
-    let seed = seed.unwrap_or(SEED);
+    let seed = seed();
     note(&format!(
         "fuzz {target}: {} files, {mutations} mutations, BELLWETHER_SEED={seed}",
         samples.len()

@@ -17,8 +17,6 @@ use serde_json::json;
 
 /// Generated requests of each kind per operation.
 const EXAMPLES: &str = "10";
-/// The default seed; `BELLWETHER_SEED` overrides it.
-const SEED: &str = "20261121";
 /// Time limit for a run on a busy machine. About 200 operations take several minutes of CPU time.
 const RUN_TIMEOUT: Duration = Duration::from_secs(1_200);
 /// Time limit for installing schemathesis.
@@ -60,7 +58,7 @@ async fn program() -> Result<Option<PathBuf>> {
 /// Runs the fuzzer. Returns its report, and true if it found no failures.
 async fn fuzz(program: &Path, node: &Node) -> Result<(String, bool)> {
     let server = format!("http://{}", node.address());
-    let seed = std::env::var("BELLWETHER_SEED").unwrap_or_else(|_| SEED.to_owned());
+    let seed = mutate::seed().to_string();
     note(&format!("schemathesis: BELLWETHER_SEED={seed}"));
     let mut command = Command::new(program);
     command

@@ -8,9 +8,7 @@ use rand::{RngExt, SeedableRng, rngs::StdRng};
 use tokio::task::JoinSet;
 
 use super::*;
-use crate::{
-    command::DeclareOutcome, fixture::seed, groups::query::Consistency, store::disk::PowerCutDisk,
-};
+use crate::{command::DeclareOutcome, groups::query::Consistency, store::disk::PowerCutDisk};
 
 const ROUNDS: u32 = 50;
 const WRITERS: u32 = 4;
@@ -103,7 +101,7 @@ async fn round(
 #[tokio::test(flavor = "multi_thread")]
 #[expect(clippy::print_stderr, reason = "the seed reproduces a failure")]
 async fn everything_acknowledged_survives_power_cuts_at_any_moment() {
-    let seed = seed();
+    let seed = mutate::seed();
     eprintln!("BELLWETHER_SEED={seed}");
     let mut random = StdRng::seed_from_u64(seed);
     let (memory, clock) = (Arc::new(MemoryDisk::new()), Arc::new(ManualClock::default()));

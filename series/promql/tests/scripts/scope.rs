@@ -110,7 +110,7 @@ fn run(store: &Store, text: &str, scope: &Scope) -> Result<QueryResult, Error> {
 
 #[test]
 fn a_scope_hides_all_other_series_locally_and_in_remote_storage() {
-    let seed = std::env::var("BELLWETHER_SEED").map_or(1, |text| text.parse().unwrap());
+    let seed = mutate::seed();
     let mut random = Random(seed);
     for scope in ["team=shop", "team!=bank", "team in (shop,x),job=1", "!team"] {
         let scope: Scope = scope.parse().unwrap();
@@ -137,7 +137,7 @@ fn a_scope_hides_all_other_series_locally_and_in_remote_storage() {
 
 #[test]
 fn the_labels_of_an_external_store_change_no_result() {
-    let seed = std::env::var("BELLWETHER_SEED").map_or(1, |text| text.parse().unwrap());
+    let seed = mutate::seed();
     let mut random = Random(seed);
     // The external label collides with that of the series and of the scope.
     let of_cluster = |cluster| StoreLabels {

@@ -213,9 +213,7 @@ fn compare(seed: u64) -> [usize; 2] {
 
 #[test]
 fn cached_results_equal_uncached_ones_while_the_store_changes() {
-    let number = |name| std::env::var(name).ok().map(|text| text.parse::<u64>().unwrap());
-    let first = number("BELLWETHER_SEED").unwrap_or(1);
-    for seed in first..first + number("BELLWETHER_HISTORIES").unwrap_or(2) {
+    for seed in mutate::seeds(2) {
         let counts = compare(seed);
         assert!(counts.iter().all(|count| *count > 200), "seed {seed} reused only {counts:?}");
     }

@@ -1,7 +1,7 @@
 //! Random reloads, applies, rollbacks, API writes and restarts on three nodes, compared with a model.
 //!
 //! Invariant: after each step, every running node monitors exactly what is declared and was not rejected.
-//! The environment variables `SEED` and `STEPS` select another run.
+//! The environment variables `BELLWETHER_SEED` and `STEPS` select another run.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -18,7 +18,6 @@ use super::{
     reload, roll_back, rule_groups, store,
 };
 
-const DEFAULT_SEED: u64 = 76;
 const DEFAULT_STEPS: u64 = 20;
 /// Few names, so that files, applied documents and the API often collide.
 const NAMES: u32 = 4;
@@ -232,7 +231,8 @@ impl Run {
         let asked = self.any_running();
         let response = reload(&self.cluster.nodes[asked].client()).await?;
         let model = &mut self.model;
-        if model.majority().is_none() {
+        // A node that has the agreed files waits for no majority.
+        if model.majority().is_none() && model.files[asked] != model.agreed {
             // The node that is down may complete the majority of the files that are already agreed.
             let has_agreed = model.running().iter().any(|n| model.files[*n] == model.agreed);
             if !(model.down.is_some() && has_agreed && response.status.is_success()) {
@@ -391,9 +391,9 @@ fn trace(line: &str) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn everything_that_is_declared_is_monitored_or_rejected() -> Result<()> {
-    let seed = number_from_env("SEED", DEFAULT_SEED)?;
+    let seed = mutate::seed();
     let steps = number_from_env("STEPS", DEFAULT_STEPS)?;
-    trace(&format!("SEED={seed} STEPS={steps}"));
+    trace(&format!("BELLWETHER_SEED={seed} STEPS={steps}"));
     let mut run = Run::start(seed).await?;
     run.compare().await?;
     let mut deck = DECK;
@@ -403,7 +403,9 @@ async fn everything_that_is_declared_is_monitored_or_rejected() -> Result<()> {
         }
         let step = deck[card];
         trace(&format!("step {number}: {step:?}, from {:?}", run.model));
-        run.take(step).await.with_context(|| format!("SEED={seed}, step {number}: {step:?}"))?;
+        run.take(step)
+            .await
+            .with_context(|| format!("BELLWETHER_SEED={seed}, step {number}: {step:?}"))?;
     }
     Ok(())
 }

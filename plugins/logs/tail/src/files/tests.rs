@@ -2,7 +2,7 @@
 
 use std::{
     fs::{self, File},
-    io::{self, Write},
+    io::Write,
     os::unix::fs::symlink,
     sync::LazyLock,
     time::{Duration, Instant, SystemTime},
@@ -169,9 +169,7 @@ impl History {
 
 #[test]
 fn every_line_counts_once_in_random_histories_of_rotations() {
-    let number = |name| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
-    let first = number("BELLWETHER_SEED").unwrap_or(1);
-    for seed in first..first + number("BELLWETHER_HISTORIES").unwrap_or(40) {
+    for seed in mutate::seeds(40) {
         let outcome = std::panic::catch_unwind(|| {
             let mut random = StdRng::seed_from_u64(seed);
             let directory = Directory::watching(["a.log", "*.log", "*"][random.random_range(0..3)]);
@@ -193,7 +191,6 @@ fn every_line_counts_once_in_random_histories_of_rotations() {
         });
         assert!(outcome.is_ok(), "reproduce with BELLWETHER_SEED={seed} BELLWETHER_HISTORIES=1");
     }
-    writeln!(io::stderr(), "histories from BELLWETHER_SEED={first} on").unwrap();
 }
 
 #[test]

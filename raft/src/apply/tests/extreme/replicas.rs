@@ -20,8 +20,7 @@ fn history(seed: u64) {
 
 #[test]
 fn no_command_in_the_log_crashes_a_replica() {
-    let first = fixture::seed();
-    for seed in (0..400).map(|n| first.wrapping_add(n)) {
+    for seed in mutate::seeds(400) {
         let held = std::panic::catch_unwind(|| history(seed));
         assert!(held.is_ok(), "reproduce with BELLWETHER_SEED={seed}");
     }

@@ -17,9 +17,7 @@ const RECOVERY_ROUNDS: u64 = 10;
 
 #[test]
 fn random_clusters_keep_their_quorums_and_settle() {
-    let given = std::env::var("BELLWETHER_SEED").ok().and_then(|text| text.parse().ok());
-    let seeds = given.map_or(0..CLUSTERS, |seed: u64| seed..seed + 1);
-    for seed in seeds {
+    for seed in mutate::seeds(CLUSTERS) {
         let _shown = SeedGuard(seed);
         live(seed);
     }

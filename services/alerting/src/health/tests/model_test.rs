@@ -253,9 +253,7 @@ fn every_unmuted_outage_is_notified_and_nothing_is_resolved_while_it_is_unhealth
 }
 
 fn run_histories(run: fn(u64) -> Result<usize, String>) {
-    let number = |name| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
-    let first = number("BELLWETHER_SEED").unwrap_or(0);
-    let seeds = first..first + number("BELLWETHER_HISTORIES").unwrap_or(40);
+    let seeds = mutate::seeds(40);
     let checked: usize =
         seeds.map(|seed| run(seed).unwrap_or_else(|reason| panic!("seed {seed}: {reason}"))).sum();
     assert!(checked > 0);

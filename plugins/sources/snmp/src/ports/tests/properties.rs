@@ -114,9 +114,7 @@ async fn run_history(seed: u64) {
 
 #[tokio::test(start_paused = true)]
 async fn rates_are_right_across_wraps_resets_reboots_and_swaps() {
-    let number = |name| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
-    let histories = 0..number("BELLWETHER_HISTORIES").unwrap_or(40);
-    for seed in number("BELLWETHER_SEED").map_or(histories, |seed| seed..seed + 1) {
+    for seed in mutate::seeds(40) {
         run_history(seed).await;
     }
 }
