@@ -131,13 +131,15 @@ select_binary() {
 }
 
 # Must run before every build. Clones share the target directory, and cargo detects changes only by modification time.
-# So if another clone built last, this deletes the fingerprints of the workspace crates.
+# So if another clone built last, this deletes the fingerprints of the workspace crates. What clippy-driver compiles
+# has other file names, so .ci/run and a clone's own builds do not disturb each other.
 prepare_build() {
-    local owner_file=$CARGO_TARGET_DIR/.bellwether-clone
+    local owner_file=$CARGO_TARGET_DIR/.bellwether-clone${RUSTC_WORKSPACE_WRAPPER:+-ci}
     select_rocksdb
     scripts/ui retry
     mkdir -p "$CARGO_TARGET_DIR"
-    [ "$(cat "$owner_file" 2>/dev/null)" = "$root" ] && return
-    rm -rf "$CARGO_TARGET_DIR"/*/.fingerprint/bellwether-*
+    if [ -f "$owner_file" ] && [ "$(cat "$owner_file")" != "$root" ]; then
+        rm -rf "$CARGO_TARGET_DIR"/*/.fingerprint/bellwether-*
+    fi
     printf '%s\n' "$root" >"$owner_file"
 }

@@ -6,12 +6,6 @@ has_failed_step=
 step_output=$(mktemp)
 trap 'rm -f "$step_output"' EXIT
 
-# Makes lints and all tests share one build with every feature. clippy-driver is rustc plus the lints, so no crate is
-# compiled a second time to be checked.
-use_one_build() {
-    export FEATURES=all CARGO_INCREMENTAL=0 RUSTC_WORKSPACE_WRAPPER=clippy-driver CLIPPY_ARGS=-Dwarnings
-}
-
 # Arguments: seconds, the result, the name.
 report_line() { printf '%4d min %2d s  %-6s  %s' "$(($1 / 60))" "$(($1 % 60))" "$2" "$3"; }
 
