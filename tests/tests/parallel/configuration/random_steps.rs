@@ -123,6 +123,10 @@ impl Model {
         (0..3).filter(|n| self.down != Some(*n)).collect()
     }
 
+    fn has_agreed_files(&self) -> bool {
+        self.running().iter().any(|n| self.files[*n] == self.agreed)
+    }
+
     fn majority(&self) -> Option<Objects> {
         let loaded: Vec<&Objects> = self.running().into_iter().map(|n| &self.files[n]).collect();
         let votes = |files: &Objects| loaded.iter().filter(|other| **other == files).count();
@@ -171,7 +175,8 @@ struct Run {
     random: StdRng,
     model: Model,
     history: BTreeMap<u64, Version>,
-    /// The number of a resource that only one document has, so that any two versions can be told apart.
+    /// The number of a resource and a group that only one document has. Nodes vote on resources and on settings
+    /// separately, so any two documents must differ in both.
     serial: u32,
 }
 
@@ -205,7 +210,7 @@ impl Run {
         self.serial += 1;
         let all = (0..NAMES).flat_map(|n| [Object::Resource(n), Object::Group(first_group + n)]);
         let mut objects: Objects = all.filter(|_| self.random.random_bool(0.4)).collect();
-        objects.insert(Object::Resource(self.serial));
+        objects.extend([Object::Resource(self.serial), Object::Group(self.serial)]);
         objects
     }
 
@@ -234,8 +239,7 @@ impl Run {
         // A node that has the agreed files waits for no majority.
         if model.majority().is_none() && model.files[asked] != model.agreed {
             // The node that is down may complete the majority of the files that are already agreed.
-            let has_agreed = model.running().iter().any(|n| model.files[*n] == model.agreed);
-            if !(model.down.is_some() && has_agreed && response.status.is_success()) {
+            if !(model.down.is_some() && model.has_agreed_files() && response.status.is_success()) {
                 ensure!(response.status.is_client_error(), "no majority: {}", response.text);
                 return Ok(());
             }
@@ -352,6 +356,8 @@ impl Run {
     async fn take(&mut self, step: Step) -> Result<()> {
         match step {
             Step::Edit { nodes } => self.edit(nodes).await?,
+            // A stored version lacks the keys in the files, so a new one may be rejected until they are updated.
+            Step::Apply | Step::RollBack if !self.model.has_agreed_files() => self.edit(3).await?,
             Step::Apply => self.apply().await?,
             Step::RollBack => self.roll_back().await?,
             Step::Put => self.put().await?,
