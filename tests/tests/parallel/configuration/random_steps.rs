@@ -282,7 +282,11 @@ impl Run {
     }
 
     async fn roll_back(&mut self) -> Result<()> {
-        let client = self.any_client();
+        // A node with other files lacks the keys that the restored version needs.
+        let mut current = self.model.running();
+        current.retain(|n| self.model.files[*n] == self.model.agreed);
+        current.shuffle(&mut self.random);
+        let client = self.cluster.nodes[current[0]].client();
         let retained = get(&client, "config/history").await?;
         let numbers = items(&retained).iter().skip(1).filter_map(|entry| entry["version"].as_u64());
         // With older files and an applied document, it is open which of them the next reload replaces.
