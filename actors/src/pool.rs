@@ -5,7 +5,10 @@
 use std::{sync::Arc, time::Duration};
 
 use kit::{Probe, ProbeResult};
-use model::{Miss, Outcome};
+use model::{
+    Millis, Miss,
+    attempt::{Cause, Timing},
+};
 use raft::{Stalls, failpoint};
 use tokio::{
     sync::Semaphore,
@@ -15,7 +18,6 @@ use tokio::{
 /// Probes enforce their own deadline. One that overruns it by this much is cancelled, and counts as the monitor's
 /// failure.
 const DEADLINE_GRACE: Duration = Duration::from_secs(1);
-const STALLED: &str = "this node stalled";
 
 /// Limits the concurrent probes of all shards on this node.
 #[derive(Debug, Clone)]
@@ -31,12 +33,6 @@ impl Pool {
         Self { permits: Arc::new(Semaphore::new(size)), stalls }
     }
 
-    /// Returns true if a probe timed out, but does not count because this node was stalled.
-    #[must_use]
-    pub fn is_discounted_timeout(result: &ProbeResult) -> bool {
-        matches!(result, ProbeResult::Missed { detail, .. } if detail.starts_with(STALLED))
-    }
-
     /// Runs a probe for at most `timeout`. A probe that gets no permit before its next slot is due is missed for
     /// overload; it is never queued beyond its slot.
     ///
@@ -48,11 +44,13 @@ impl Pool {
         timeout: Duration,
         slot_ends: Instant,
     ) -> ProbeResult {
-        self.run_extended(probe, timeout, Duration::ZERO, slot_ends).await
+        self.run_extended(probe, timeout, Duration::ZERO, slot_ends).await.discounted()
     }
 
     /// Like [`Self::run`], with up to `extension` more of the slot to make up for stalls. Without that, a node that is
     /// always short of CPU would discount every timeout, and never detect a target that hangs.
+    ///
+    /// The result is only timed, so that other nodes can take over after a stall. The caller must discount it.
     pub(crate) async fn run_extended(
         &self,
         probe: Arc<dyn Probe>,
@@ -71,7 +69,13 @@ impl Pool {
         let deadline = began + timeout + extension;
         match timeout_at(deadline + DEADLINE_GRACE, attempt(probe, deadline)).await {
             Ok(result) => {
-                discount_stall(result, timeout, extension, began.elapsed(), stalled.elapsed())
+                let timing = Timing {
+                    timeout: Millis::of(timeout),
+                    extension: Millis::of(extension),
+                    took: Millis::of(began.elapsed()),
+                    stalled: Millis::of(stalled.elapsed()),
+                };
+                without_late_pass(result, timing).timed(timing)
             }
             Err(_) => {
                 let detail = "the probe did not finish by its deadline".to_owned();
@@ -81,25 +85,9 @@ impl Pool {
     }
 }
 
-/// Converts a timeout during a stall of this node into a missed check: the response may have arrived but not been read
-/// (SEMANTICS 4).
-fn discount_stall(
-    result: ProbeResult,
-    timeout: Duration,
-    extension: Duration,
-    took: Duration,
-    stalled: Duration,
-) -> ProbeResult {
-    let failed = matches!(result, ProbeResult::Concluded { outcome: Outcome::Failed { .. }, .. });
-    // A probe reserves at most a tenth of its time for reporting the error.
-    let ran_out = took >= timeout - timeout / 10;
-    let made_up = took.saturating_sub(timeout).min(extension);
-    if failed && ran_out && stalled > timeout / 10 + made_up {
-        let (stalled, took) = (stalled.as_millis(), took.as_millis());
-        let detail = format!("{STALLED} for {stalled} of the probe's {took} ms");
-        return ProbeResult::Missed { reason: Miss::Overload, detail };
-    }
-    if !failed && made_up > stalled && !matches!(result, ProbeResult::Missed { .. }) {
+/// Discards a pass that used more of the extension than the stall explains: within its timeout it would have failed.
+fn without_late_pass(result: ProbeResult, timing: Timing) -> ProbeResult {
+    if result.attempt().cause == Cause::Passed && timing.made_up() > timing.stalled {
         let detail = "the target responded only within the time added for a stall".to_owned();
         return ProbeResult::Missed { reason: Miss::Overload, detail };
     }
@@ -116,7 +104,7 @@ async fn attempt(probe: Arc<dyn Probe>, deadline: Instant) -> ProbeResult {
 #[cfg(test)]
 mod tests {
     use futures_util::future::{BoxFuture, FutureExt};
-    use model::Metrics;
+    use model::{Metrics, Outcome};
 
     use super::*;
 
@@ -151,37 +139,16 @@ mod tests {
     }
 
     #[test]
-    fn semantics_4_a_timeout_while_the_node_stalls_is_never_the_targets_fault() {
-        let ms = Duration::from_millis;
-        let judged = |outcome: Outcome, took, stalled| {
-            let result = ProbeResult::Concluded { outcome, metrics: Metrics::default() };
-            discount_stall(result, ms(1_000), Duration::ZERO, ms(took), ms(stalled))
-        };
-        let late = || Outcome::critical("timed out");
-        let missed = judged(late(), 980, 101);
-        assert!(matches!(missed, ProbeResult::Missed { reason: Miss::Overload, .. }), "{missed:?}");
-        assert!(Pool::is_discounted_timeout(&missed));
-        for (outcome, took, stalled) in
-            [(late(), 980, 100), (late(), 300, 200), (Outcome::passed(), 980, 500)]
-        {
-            let retained = judged(outcome.clone(), took, stalled);
-            assert!(matches!(retained, ProbeResult::Concluded { outcome: o, .. } if o == outcome));
-        }
-    }
-
-    #[test]
     fn semantics_4_an_extension_makes_up_for_stalls_but_not_for_a_slow_target() {
-        let ms = Duration::from_millis;
-        let counts = |outcome: Outcome, took, stalled| {
-            let result = ProbeResult::Concluded { outcome, metrics: Metrics::default() };
-            let judged = discount_stall(result, ms(1_000), ms(1_000), ms(took), ms(stalled));
-            matches!(judged, ProbeResult::Concluded { .. })
+        let counts = |stalled| {
+            let second = Millis(1_000);
+            let timing =
+                Timing { timeout: second, extension: second, took: Millis(1_500), stalled };
+            let passed = kit::conclude(Ok(Outcome::passed()), Metrics::default());
+            without_late_pass(passed, timing).measured().is_some()
         };
-        assert!(counts(Outcome::critical("timed out"), 1_980, 1_000));
-        assert!(!counts(Outcome::critical("timed out"), 1_980, 1_100));
-        assert!(!counts(Outcome::critical("timed out"), 9_000, 8_000));
-        assert!(counts(Outcome::passed(), 1_500, 600));
-        assert!(!counts(Outcome::passed(), 1_500, 400));
+        assert!(counts(Millis(600)));
+        assert!(!counts(Millis(400)));
     }
 
     #[tokio::test(start_paused = true)]

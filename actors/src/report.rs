@@ -130,8 +130,13 @@ pub(crate) fn collect(shards: Shards, metrics: Metrics) -> Collector {
 pub(crate) fn body_of(
     shards: &Shards,
     resource: &ScheduledResource,
-    result: ProbeResult,
+    mut result: ProbeResult,
 ) -> ReportBody {
+    if let ProbeResult::Concluded { outcome, metrics }
+    | ProbeResult::Diagnosed { outcome, metrics, .. } = &mut result
+    {
+        metrics.clear_attempt(outcome);
+    }
     match result {
         ProbeResult::Missed { detail, .. } if bug!("bug-fault-is-critical") => {
             let outcome = Outcome::critical(detail);

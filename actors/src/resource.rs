@@ -300,6 +300,8 @@ impl Slot {
         let check = CheckLabel { check: self.resource.spec.check.kind().to_owned() };
         metrics.duration.get_or_create(&check).observe(began.elapsed().as_secs_f64());
         let policy = &self.resource.spec.policy;
+        let is_discounted = result.attempt().is_stalled();
+        let result = result.discounted_for(policy);
         // A panic message is reported only once the probe is parked.
         let broken = crashed
             .is_none()
@@ -315,7 +317,6 @@ impl Slot {
                 )
             }
             None => {
-                let is_discounted = Pool::is_discounted_timeout(&result);
                 let body = body_of(&resource_context.reporter.shards, &self.resource, result);
                 let reported = match body.outcome() {
                     Some(outcome) => Reported::Result { has_failed: !outcome.is_passed() },

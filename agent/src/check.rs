@@ -12,6 +12,7 @@ use std::{sync::Arc, time::Duration};
 use client::secrets::Secret;
 use kit::{Probe, ProbeResult, Probes, source::Listener};
 use model::{Miss, ResourceSpec};
+use tasks::stalls::Stalls;
 use tokio::{
     sync::{
         Mutex, Semaphore,
@@ -47,6 +48,7 @@ pub(crate) struct Context {
     pub(crate) recorder: Arc<Recorder>,
     pub(crate) diagnoses: Arc<Diagnoses>,
     pub(crate) permits: Semaphore,
+    pub(crate) stalls: Stalls,
 }
 
 /// The handle of a running check.

@@ -63,6 +63,7 @@ impl Credentials {
             instance,
             can_scrape: true,
             can_assess: true,
+            rules: model::health::RULES,
         }
     }
 }

@@ -55,6 +55,7 @@ impl Loader {
             recorder: Arc::clone(&self.recorder),
             diagnoses,
             permits: Semaphore::new(MAX_CONCURRENT_CHECKS),
+            stalls: tasks::stalls::Stalls::watch(),
         })
     }
 

@@ -108,6 +108,8 @@ fn start(
     cache: Cache,
 ) -> Result<(Agent, Loader), Error> {
     let clock = Clock::restore(cache.get().clock);
+    let cluster = clock.clone();
+    client::clock::follow(move || cluster.now().unwrap_or_else(client::clock::local_now));
     let outbox =
         Outbox::open(directory.join("spool"), settings.spool_bytes).map_err(cannot_start)?;
     let recorder = Arc::new(Recorder::new(clock.clone(), outbox.clone()));

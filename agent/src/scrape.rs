@@ -8,7 +8,7 @@ use std::{
 
 use client::secrets::{Secret, SecretValue};
 use endpoint::{
-    Files, HttpAccess,
+    Failure, Files, HttpAccess,
     scrape::{
         AgentJob, AgentScrape, AgentTarget, Fetched, NO_PROXY_ON_AGENTS, Page, PageRequest,
         until_next_slot,
@@ -98,7 +98,8 @@ impl Scraper {
         http: &Value,
         request: &PageRequest,
     ) -> Result<Page, String> {
-        self.client(http).fetch(request).await.map(|fetched| fetched.page)
+        let fetched = self.client(http).fetch(request).await;
+        fetched.map(|fetched| fetched.page).map_err(|failure| about_agent(&failure.to_string()))
     }
 
     fn client(&self, http: &Value) -> Arc<JobClient> {
@@ -178,19 +179,23 @@ async fn scrape_loop(client: Arc<JobClient>, target: AgentTarget, store: OutboxS
         let fetched = Box::pin(client.fetch(&target.request)).await;
         let duration =
             fetched.as_ref().map_or_else(|_| began.elapsed(), |fetched| fetched.duration);
+        let attempt = fetched.as_ref().err().and_then(Failure::attempt);
         let page = fetched.map(|fetched| fetched.page);
-        store.outbox.push(Record::Scrape(AgentScrape { target: target.id, at, duration, page }));
+        let page = page.map_err(|failure| about_agent(&failure.to_string()));
+        let scrape = AgentScrape { target: target.id, at, duration, page, attempt };
+        store.outbox.push(Record::Scrape(scrape));
     }
 }
 
 impl JobClient {
-    async fn fetch(&self, request: &PageRequest) -> Result<Fetched, String> {
-        let access = self.access.as_ref().map_err(String::clone)?;
+    async fn fetch(&self, request: &PageRequest) -> Result<Fetched, Failure> {
+        let access = self.access.as_ref().map_err(|reason| Failure::Final(reason.clone()))?;
         let verified = timeout(request.timeout.as_duration(), self.files.verify()).await;
-        verified.map_err(|_| "a path that the job names does not respond")??;
-        let fetched = request.send(access, &self.body_reads).await;
-        let fetched = fetched.map_err(|failure| about_agent(&failure.to_string()))?;
-        spawn_blocking(move || compress(fetched)).await.map_err(|panic| panic.to_string())?
+        let hung = |_| Err("a path that the job names does not respond".to_owned());
+        verified.unwrap_or_else(hung).map_err(Failure::Final)?;
+        let fetched = request.send(access, &self.body_reads).await?;
+        let compressed = spawn_blocking(move || compress(fetched)).await;
+        compressed.unwrap_or_else(|panic| Err(panic.to_string())).map_err(Failure::Final)
     }
 }
 

@@ -35,7 +35,7 @@ struct Writer {
     target: Vec<(String, String)>,
     /// Spreads the targets over their interval.
     phase: i64,
-    /// The last time that `next_slot` returned. Callers take any other time from the system's clock.
+    /// The last time that `next_slot` returned. Any other time may be from the system's clock.
     slot: AtomicI64,
 }
 

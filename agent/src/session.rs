@@ -58,6 +58,8 @@ pub(crate) enum Failure {
 pub(crate) struct Session {
     sender: Sender<FromAgent>,
     receiver: Receiver<FromNode>,
+    /// The cluster's rules version at the start.
+    rules: u32,
 }
 
 impl Agent {
@@ -99,11 +101,11 @@ impl Session {
         hello: Hello,
     ) -> Result<Self, Failure> {
         sender.send(&FromAgent::Hello(hello)).await?;
-        let FromNode::Welcome { now, servers } = receive(&mut receiver).await? else {
+        let FromNode::Welcome { now, servers, rules } = receive(&mut receiver).await? else {
             return Err(link::Error::Malformed("expected a welcome".to_owned()).into());
         };
         agent.welcomed(now, servers);
-        Ok(Self { sender, receiver })
+        Ok(Self { sender, receiver, rules })
     }
 
     /// Serves the node until the connection ends.
@@ -114,7 +116,7 @@ impl Session {
         let Err(failure) = tokio::select! {
             // The node's last message says more than a failed write.
             biased;
-            ended = read(agent, &mut self.receiver, &responses) => ended,
+            ended = read(agent, &mut self.receiver, &responses, self.rules) => ended,
             ended = write(&agent.outbox, &mut self.sender, queue) => ended,
         };
         agent.disconnected();
@@ -137,13 +139,17 @@ async fn read(
     agent: &Agent,
     receiver: &mut Receiver<FromNode>,
     responses: &mpsc::Sender<(u64, Response)>,
+    mut rules: u32,
 ) -> Ended {
     let mut tasks = JoinSet::new();
     loop {
         let message = receive(receiver).await?;
         while tasks.try_join_next().is_some() {}
         match message {
-            FromNode::Welcome { now, servers } => agent.welcomed(now, servers),
+            FromNode::Welcome { now, servers, rules: current } => {
+                rules = current;
+                agent.welcomed(now, servers);
+            }
             FromNode::Assign(assignments) => agent.assign(assignments),
             FromNode::AssignScrapes(jobs) => agent.assign_scrapes(jobs),
             FromNode::Ack(number) => agent.outbox.ack(number),
@@ -157,7 +163,8 @@ async fn read(
                     let panicked =
                         |_| Response::Error("the request crashed the agent's task".into());
                     let response = AssertUnwindSafe(response).catch_unwind().await;
-                    let _ = responses.send((number, response.unwrap_or_else(panicked))).await;
+                    let response = response.unwrap_or_else(panicked).for_rules(rules);
+                    let _ = responses.send((number, response)).await;
                 });
             }
             FromNode::Rejected { .. } => {}

@@ -5,13 +5,16 @@ use std::{borrow::Cow, collections::BTreeSet};
 use model::{Millis, ShardTime, WallTime};
 use serde::{Deserialize, Serialize};
 
-use crate::{Fingerprint, Labels, NAME, Now, Scope, labels, labels::value};
+use crate::{
+    Fingerprint, Labels, NAME, Now, OutageFaults, Related, Scope, Suppression,
+    dispatcher::KnownFault, labels, labels::value,
+};
 
 /// The `alertname` of health alerts.
 pub const HEALTH_ALERT_NAME: &str = "BellwetherHealth";
 
-/// The suppression reason of an alert whose resource is paused or in a maintenance window.
-pub const IN_MAINTENANCE: &str = "the resource is in maintenance";
+/// The label that marks an owner's copy of an alert for the monitoring team.
+pub const COPY_FOR: &str = "copy_for";
 
 /// Tolerance for timers: evaluations are scheduled at multiples of their interval, and the two clocks drift apart.
 const JITTER: Millis = Millis(50);
@@ -72,19 +75,25 @@ pub struct DesiredAlert {
     /// Time that the alert stays pending before it fires (`for`).
     pub pending_for: Millis,
     /// Reason why notifications are suppressed: another resource is the cause, or maintenance is in progress.
-    pub suppression: Option<String>,
+    pub suppression: Option<Suppression>,
     /// True if the cause behind `suppression` does not fire. It may never do so, so it only delays this alert.
     pub is_cause_pending: bool,
     /// Set if the alert is sent in spite of its cause: the [`crate::Recipient::key`]s that another alert covers.
     pub covered: Option<BTreeSet<String>>,
+    /// Labels that replace its own when its routes are chosen.
+    pub routed_as: Labels,
     /// Time to recover after the suppression ends, before the alert is notified.
     pub grace: Millis,
     /// Identifies the alert across label changes. Without it, different labels make a different alert.
     pub subject: Option<Fingerprint>,
     /// Set for the outage of a resource.
     pub outage: Option<Outage>,
+    /// The faults behind the outage, once all nodes track them.
+    pub faults: Option<OutageFaults>,
     /// Number of resources affected by this one, and the first few ids.
     pub impact: (usize, Vec<String>),
+    /// The other resources that the annotations of a health alert name.
+    pub related: Option<Related>,
     /// The receivers that get the alert of its root cause, separated by commas.
     pub cause_receivers: String,
     /// The scope of the rule or client that raises it. It affects nothing outside that scope.
@@ -133,8 +142,14 @@ pub struct Alert {
     pub ended: Option<Now>,
     /// Time at which it resolves unless it is raised again.
     pub expires: Option<Now>,
-    /// See [`DesiredAlert::suppression`].
+    /// The text of [`Self::suppression`]. Change it only with [`Self::suppress`].
     pub excuse: Option<String>,
+    /// Version 0.4.0 stores only `excuse`.
+    #[serde(skip_serializing_if = "is_default", deserialize_with = "Suppression::if_known")]
+    pub(crate) suppression: Option<Suppression>,
+    /// See [`DesiredAlert::related`]. Version 0.4.0 does not store this.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) related: Option<Related>,
     /// User who acknowledged it.
     pub taken_by: Option<String>,
     /// Id of its incident; 0 until it fires.
@@ -143,12 +158,15 @@ pub struct Alert {
     pub(crate) taken_until: Option<ShardTime>,
     /// Mute reason last recorded in the incident's timeline.
     pub(crate) hushed: Option<String>,
-    /// True if it ended because its resource or rule was removed, not because of a recovery.
+    /// True if it ended without a recovery, as when its resource or rule was removed.
     #[serde(skip_serializing_if = "is_default")]
     pub is_removed: bool,
     /// Start of the outage; set only for the outage of a resource.
     #[serde(skip_serializing_if = "is_default")]
     pub outage_since: Option<WallTime>,
+    /// The faults that it has been raised with. Version 0.4.0 does not store them.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) faults: Option<Vec<KnownFault>>,
     /// Peak level. It drops only after an improvement has lasted.
     pub level: Level,
     /// See [`DesiredAlert::subject`].
@@ -173,6 +191,9 @@ pub struct Alert {
     /// End of the grace period after which the covered recipients get it too.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) covered_until: Option<ShardTime>,
+    /// See [`DesiredAlert::routed_as`].
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) routed_as: Labels,
     /// See [`DesiredAlert::cause_receivers`].
     #[serde(skip_serializing_if = "is_default")]
     pub cause_receivers: String,
@@ -193,7 +214,7 @@ pub(crate) struct Improvement {
     pub(crate) was_sent: bool,
 }
 
-fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+pub(crate) fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }
 
@@ -232,19 +253,31 @@ impl Alert {
     /// The labels that select its routes.
     #[must_use]
     pub fn routing_labels(&self) -> Cow<'_, Labels> {
-        match &self.improved {
-            Some(improved) => Cow::Owned(
-                self.labels.clone().into_iter().chain(improved.peak_labels.clone()).collect(),
-            ),
-            None => Cow::Borrowed(&self.labels),
+        let replaced = self.improved.as_ref().map_or(&self.routed_as, |one| &one.peak_labels);
+        if replaced.is_empty() {
+            return Cow::Borrowed(&self.labels);
         }
+        Cow::Owned(self.labels.clone().into_iter().chain(replaced.clone()).collect())
+    }
+
+    /// True for an owner's copy of an alert for the monitoring team.
+    #[must_use]
+    pub fn is_copy(&self) -> bool {
+        self.labels.contains_key(COPY_FOR)
+    }
+
+    /// True if it only carries the less severe faults of a resource to their routes. Lists show the resource's own
+    /// alert, which describes all of its faults.
+    #[must_use]
+    pub fn is_lesser(&self) -> bool {
+        self.origin == crate::Dispatcher::LESSER
     }
 
     /// Fills in the derived fields of a stored record, which may come from version 0.2.0.
     pub(crate) fn restore(&mut self) {
         let is_of_resource = self.origin.starts_with("health/");
         // Withheld until the leader has checked the resource's health.
-        self.is_end_withheld = is_of_resource && self.ended.is_some();
+        self.is_end_withheld = is_of_resource && self.ended.is_some() && !self.is_lesser();
         if self.level == Level::UNRANKED {
             self.level = Level::of(self.label("severity"));
         }
@@ -302,17 +335,24 @@ impl Alert {
         let is_revised = self.scope != desired.scope
             || self.is_firing() && self.cause_receivers != desired.cause_receivers;
         self.scope = desired.scope;
+        self.related = desired.related;
         self.cause_receivers = desired.cause_receivers;
         if desired.suppression.is_some() {
-            self.excuse = desired.suppression;
+            self.suppress(desired.suppression);
             // A cause that flaps without ever firing must not restart the grace period.
             self.excused_until.take_if(|_| !desired.is_cause_pending);
         } else if self.excuse.is_some()
             && *self.excused_until.get_or_insert(now.time.plus(desired.grace)) <= now.time
         {
-            (self.excuse, self.excused_until) = (None, None);
+            self.suppress(None);
+            self.excused_until = None;
         }
         is_revised || before != (self.active, self.expires, self.excuse.clone(), self.excused_until)
+    }
+
+    /// Updates [`DesiredAlert::routed_as`]. Returns true after a change.
+    pub(crate) fn update_routed_as(&mut self, desired: &DesiredAlert) -> bool {
+        std::mem::replace(&mut self.routed_as, desired.routed_as.clone()) != self.routed_as
     }
 
     /// Updates the covered recipients, which outlast their cause by the grace period. Returns true after a change.

@@ -7,6 +7,7 @@ mod delay;
 mod deliver;
 mod delivery_state;
 mod explain;
+mod faults;
 mod group;
 mod identity;
 mod inhibit;
@@ -27,11 +28,13 @@ use std::{
 use model::{Millis, ShardTime, WallTime};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
-use crate::{Alert, DispatchConfig, Fingerprint, Incident, Matchers, Now, Silence};
+use crate::{Alert, DispatchConfig, Fingerprint, Incident, Matchers, Now, Silence, TimelineEvent};
 use deliver::SendQueue;
 pub use deliver::{Notification, Outcome, Receipt};
 use delivery_state::DeliveryState;
 pub use explain::Explanation;
+pub(crate) use faults::KnownFault;
+pub use faults::{OutageFaults, describe_ending};
 pub use group::{Group, digest};
 pub use inhibit::Inhibitors;
 pub use mute::MuteReason;
@@ -107,6 +110,8 @@ pub struct Dispatcher {
     muted: BTreeMap<Fingerprint, MuteReason>,
     /// Alerts that need routing, because they started firing or their labels changed.
     unrouted: BTreeSet<Fingerprint>,
+    /// Those of them that have a new fault, each with true if it had been acknowledged.
+    with_new_fault: BTreeMap<Fingerprint, bool>,
     /// Groups whose notifications are not yet queued in `queues`.
     unqueued: BTreeSet<String>,
     queues: BTreeMap<String, SendQueue>,
@@ -345,6 +350,15 @@ impl Dispatcher {
         self.dirty.deleted.extend(old.map(|(id, _)| format!("{}{id}", records::SILENCE)));
     }
 
+    /// Records the teams of the resources that changed incidents name. Call it before [`Self::take_changes`].
+    pub fn record_mentions(&mut self, labels_of: &dyn Fn(&str) -> Option<model::Labels>) {
+        for id in &self.dirty.incidents {
+            if let Some(incident) = self.incidents.get_mut(id) {
+                incident.record_mentions(labels_of);
+            }
+        }
+    }
+
     /// Returns the changes since the last call.
     pub fn take_changes(&mut self) -> Changes {
         let Dirty { head: metadata, alerts, texts, groups, incidents, archived, deleted } =
@@ -436,13 +450,13 @@ impl Dispatcher {
         &mut self,
         alerts: impl IntoIterator<Item = Fingerprint>,
         now: Now,
-        text: &str,
+        event: &TimelineEvent,
     ) -> BTreeSet<u64> {
         let ids: BTreeSet<u64> =
             alerts.into_iter().filter_map(|id| Some(self.alerts.get(&id)?.incident)).collect();
         for id in &ids {
             if let Some(incident) = self.incident_mut(*id) {
-                incident.add_to_timeline(now.wall, text);
+                incident.add_to_timeline(now.wall, event.clone());
             }
         }
         ids

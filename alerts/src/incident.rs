@@ -1,27 +1,28 @@
 //! Incidents: the alerts that share a cause, and a timeline of the response.
 
 mod notes;
+mod redact;
 mod report;
 mod statistics;
 mod teams;
+mod timeline;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use model::{Millis, ShardTime, WallTime};
 use serde::{Deserialize, Serialize};
 
-use crate::{Alert, Dispatcher, Fingerprint, Labels, Level, NAME, Now};
+use crate::{Alert, Dispatcher, Fingerprint, Labels, Level, NAME, Now, Reader, Summary};
 pub use notes::Note;
 pub use report::Findings;
 pub use statistics::{CauseStatistics, Statistics, TeamStatistics};
 pub use teams::TeamLabels;
+pub use timeline::{AlertChange, TimelineEntry, TimelineEvent};
 
-/// Maximum number of timeline entries. Beyond it, the oldest entries after the first twenty are dropped.
-const MAX_TIMELINE_ENTRIES: usize = 100;
 /// Maximum number of alerts listed.
 const MAX_LISTED_ALERTS: usize = 20;
-/// Identical timeline entries within this window are counted instead of repeated.
-const MERGE_WINDOW: Millis = Millis::from_secs(60);
+/// Maximum length of a title.
+const MAX_TITLE_CHARS: usize = 300;
 
 /// One cause, from its first alert until its last alert is resolved.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -33,6 +34,9 @@ pub struct Incident {
     pub cause: String,
     /// The summary of its most severe alert.
     pub title: String,
+    /// The data from which the title is rendered for a team. Version 0.4.0 does not store this.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub summary: Option<Summary>,
     /// The severity of that alert.
     pub severity: String,
     /// The [`crate::rules::Rule::origin`] of that alert, if a rule raised it. Version 0.3.0 does not store this.
@@ -60,6 +64,10 @@ pub struct Incident {
     pub notified: BTreeSet<String>,
     /// Events in chronological order.
     pub timeline: Vec<TimelineEntry>,
+    /// The other resources that its texts name, each with its last known labels, which decide after its deletion who
+    /// may read its id.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub mentioned: BTreeMap<String, Option<model::Labels>>,
     /// The labels that all its alerts have in common, including the unlisted alerts. An empty value means that none has
     /// the label. Version 0.3.0 does not store this.
     pub shared: Labels,
@@ -89,17 +97,6 @@ pub struct IncidentAlert {
     pub labels: Labels,
     /// Time at which it first fired.
     pub fired: WallTime,
-}
-
-/// An entry in an incident's timeline.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct TimelineEntry {
-    /// Time of the event.
-    pub at: WallTime,
-    /// Description of the event.
-    pub text: String,
-    /// Number of occurrences within a minute.
-    pub times: u64,
 }
 
 /// Alerts with the same name belong to different incidents if one of these labels differs.
@@ -132,10 +129,12 @@ impl Incident {
     }
 
     pub(crate) fn join(&mut self, fingerprint: Fingerprint, alert: &Alert, now: Now) {
-        self.retitle(alert);
         if self.ended.take().is_some() {
             self.taken_by = None;
+            // The former title describes a fault that has ended.
+            self.title.clear();
         }
+        self.retitle(alert);
         self.firing += 1;
         let runbook =
             ["runbook_url", "runbook"].into_iter().find_map(|name| alert.annotations.get(name));
@@ -150,16 +149,16 @@ impl Incident {
                 fired: now.wall,
             });
         }
-        self.add_to_timeline(
-            now.wall,
-            &format!("fired: {}", if is_named { alert.summary() } else { alert.label(NAME) }),
-        );
+        let summary = if is_named { Summary::of(alert) } else { Summary::plain(alert.label(NAME)) };
+        self.add_to_timeline(now.wall, TimelineEvent::Fired(summary));
     }
 
     fn retitle(&mut self, alert: &Alert) {
         if self.title.is_empty() || Level::of(alert.label("severity")) > Level::of(&self.severity) {
-            (self.title, self.severity) =
-                (format!("{:.300}", alert.summary()), alert.label("severity").to_owned());
+            let summary = Summary::of(alert);
+            self.title = format!("{:.MAX_TITLE_CHARS$}", summary.render(Reader::UNRESTRICTED));
+            self.summary = Some(summary);
+            alert.label("severity").clone_into(&mut self.severity);
             self.rule = alert.origin.starts_with("rule/").then(|| alert.origin.clone());
         }
     }
@@ -177,38 +176,16 @@ impl Incident {
     }
 
     pub(crate) fn leave(&mut self, alert: &Alert, now: Now) {
-        let what = if alert.is_outage() { alert.summary() } else { alert.label(NAME) };
-        self.remove_firing(&format!("resolved: {what}"), now);
+        let summary =
+            if alert.is_outage() { Summary::of(alert) } else { Summary::plain(alert.label(NAME)) };
+        self.remove_firing(TimelineEvent::Resolved(summary), now);
     }
 
     /// Counts one firing alert less, and ends the incident if it was the last.
-    pub(crate) fn remove_firing(&mut self, text: &str, now: Now) {
+    pub(crate) fn remove_firing(&mut self, event: TimelineEvent, now: Now) {
         self.firing = self.firing.saturating_sub(1);
         self.ended = Some(now).filter(|_| self.firing == 0);
-        self.add_to_timeline(now.wall, text);
-    }
-
-    pub(crate) fn add_to_timeline(&mut self, at: WallTime, text: &str) {
-        let text = format!("{text:.500}");
-        let mut recent = self
-            .timeline
-            .iter_mut()
-            .rev()
-            .take(2)
-            .filter(|entry| at.since(entry.at) < MERGE_WINDOW);
-        // Entries are not merged across a change of an alert's state.
-        let is_state_change = |entry: &TimelineEntry| {
-            ["fired", "resolved", "got worse", "improved"]
-                .iter()
-                .any(|prefix| entry.text.starts_with(prefix))
-        };
-        match recent.find(|entry| entry.text == text || is_state_change(entry)) {
-            Some(same) if same.text == text => same.times += 1,
-            _ => self.timeline.push(TimelineEntry { at, text, times: 1 }),
-        }
-        if self.timeline.len() > MAX_TIMELINE_ENTRIES {
-            self.timeline.remove(MAX_TIMELINE_ENTRIES / 5);
-        }
+        self.add_to_timeline(now.wall, event);
     }
 
     /// Returns `open`, `acknowledged` or `resolved`.

@@ -19,8 +19,14 @@ mod dispatcher;
 mod escalation;
 mod incident;
 mod labels;
+pub mod legacy_text;
 mod matcher;
+mod mute;
 mod objective;
+mod obstacle;
+mod own_problem;
+mod reader;
+mod related;
 mod routing;
 pub mod rules;
 mod scalars;
@@ -30,23 +36,28 @@ pub mod template;
 mod unconfirmed;
 
 pub use alert::{
-    Alert, DesiredAlert, HEALTH_ALERT_NAME, IN_MAINTENANCE, Level, Outage, PostedAlert,
-    resource_subject,
+    Alert, COPY_FOR, DesiredAlert, HEALTH_ALERT_NAME, Level, Outage, PostedAlert, resource_subject,
 };
 pub use config::{Channel, DispatchConfig, Now};
 pub use dispatcher::{
     Acknowledgement, Changes, Dispatcher, Explanation, Group, Inhibitors, LeaderRequest,
-    MAX_ALERTS, MAX_INCIDENTS, MuteReason, Notification, Outcome, Preview, PreviewReceiver,
-    PreviewRoute, PreviewStep, Previewer, Receipt, Recipient, digest, records,
+    MAX_ALERTS, MAX_INCIDENTS, MuteReason, Notification, OutageFaults, Outcome, Preview,
+    PreviewReceiver, PreviewRoute, PreviewStep, Previewer, Receipt, Recipient, describe_ending,
+    digest, records,
 };
 pub use escalation::{EscalationConfig, Schedule, Shift};
 pub use incident::{
-    CauseStatistics, Findings, Incident, IncidentAlert, Note, Statistics, TeamLabels,
-    TeamStatistics, TimelineEntry,
+    AlertChange, CauseStatistics, Findings, Incident, IncidentAlert, Note, Statistics, TeamLabels,
+    TeamStatistics, TimelineEntry, TimelineEvent,
 };
 pub use labels::{Fingerprint, Labels, NAME, decode_labels, format_labels, labels};
 pub use matcher::Matchers;
+pub use mute::Mute;
 pub use objective::{Burn, BurnVerdict, Objective, Ratio};
+pub use obstacle::Obstacle;
+pub use own_problem::OwnProblem;
+pub use reader::{NamedReceiver, Quote, Reader};
+pub use related::{Related, Summary, Suppression};
 pub use routing::{Route, Routing};
 pub use scalars::{BOOLEAN, DURATION, LABELS, human_duration, parse_bool, parse_duration};
 pub use scope::{HIDDEN_RESOURCE, MAX_ALERTS_PER_SCOPE, confine, is_within, replace_words};

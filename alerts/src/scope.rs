@@ -45,15 +45,27 @@ pub fn replace_words<T: AsRef<str>>(
     text: &mut String,
     replacement: impl Fn(&str, &str, &str) -> Option<T>,
 ) {
-    let is_separator = |c: char| !c.is_ascii_alphanumeric() && !"._:@-".contains(c);
     let mut replaced = String::with_capacity(text.len());
     let mut start = 0;
     for part in text.split_inclusive(is_separator) {
-        let word = part.trim_end_matches(is_separator).trim_end_matches(['.', ':']);
+        let word = word_of(part);
         let new = replacement(&text[..start], word, &text[start + word.len()..]);
         replaced.push_str(new.as_ref().map_or(word, T::as_ref));
         replaced.push_str(&part[word.len()..]);
         start += part.len();
     }
     *text = replaced;
+}
+
+/// Returns the words that [`replace_words`] visits.
+pub(crate) fn words(text: &str) -> impl Iterator<Item = &str> {
+    text.split_inclusive(is_separator).map(word_of)
+}
+
+fn is_separator(character: char) -> bool {
+    !character.is_ascii_alphanumeric() && !"._:@-".contains(character)
+}
+
+fn word_of(part: &str) -> &str {
+    part.trim_end_matches(is_separator).trim_end_matches(['.', ':'])
 }

@@ -42,7 +42,7 @@ pub(crate) use password_sign_in::*;
 pub use proxy::ProxyAuth;
 pub(crate) use quota::QuotaPermit;
 pub(crate) use rate_limit::RateLimits;
-pub(crate) use scope::{AccessScope, HIDDEN_RESOURCE};
+pub(crate) use scope::AccessScope;
 pub(crate) use sign_in::*;
 pub(crate) use throttle::Throttle;
 pub(crate) use tokens::*;

@@ -177,6 +177,9 @@ impl From<RequestError> for ApiError {
         match error {
             RequestError::NotFound(detail) => Self::new(Kind::NotFound, detail),
             RequestError::Rejected(detail) => Self::new(Kind::Conflict, detail),
+            RequestError::Blocked { .. } | RequestError::NotRun { .. } => {
+                Self::new(Kind::Conflict, error.to_string())
+            }
             RequestError::Unavailable(detail) => Self::new(Kind::Unavailable, detail),
         }
     }

@@ -4,6 +4,7 @@ pub(crate) mod baseline;
 pub(crate) mod causes;
 pub(crate) mod doctor;
 pub(crate) mod impact;
+pub(crate) mod not_in_force;
 pub(crate) mod recommendations;
 pub(crate) mod results;
 
@@ -26,6 +27,7 @@ const GET_IMPACT: Call = Call::scoped("GetImpact", Read);
 const LIST_RECOMMENDATIONS: Call = Call::scoped("ListRecommendations", Read);
 const GET_CAUSES: Call = Call::scoped("GetCauses", Read);
 const GET_DOCTOR_REPORT: Call = Call::scoped("GetDoctorReport", Read);
+const LIST_NOT_IN_FORCE: Call = Call::scoped("ListNotInForce", Read);
 // It rates the models, over all series.
 const GET_SCORECARD: Call = Call::unscoped("GetScorecard", Read);
 
@@ -33,6 +35,7 @@ pub(crate) fn routes(routes: &mut Routes) {
     routes.add(LargeRead, GET_CAUSES, routes!(causes::get_causes));
     routes.add(LargeRead, GET_IMPACT, routes!(impact::get_impact));
     routes.add(LargeRead, GET_DOCTOR_REPORT, routes!(doctor::get_doctor_report));
+    routes.add(LargeRead, LIST_NOT_IN_FORCE, routes!(not_in_force::list_not_in_force));
     routes.add(LargeRead, LIST_FORECASTS, routes!(results::list_forecasts));
     routes.add(LargeRead, LIST_ANOMALIES, routes!(results::list_anomalies));
     routes.add(LargeRead, GET_SCORECARD, routes!(results::get_scorecard));

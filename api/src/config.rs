@@ -58,7 +58,7 @@ impl From<Error> for ApiError {
                 Self::new(Kind::Unprocessable, error.to_string()).with_errors(problems.clone())
             }
             Error::Rejected(detail, problems) => {
-                let problem = |detail| Problem { pointer: String::new(), detail };
+                let problem = |detail| Problem::new(String::new(), detail);
                 Self::new(Kind::Unprocessable, format!("{detail}; `errors` lists the problems"))
                     .with_errors(problems.into_iter().map(problem).collect())
             }

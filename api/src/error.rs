@@ -59,7 +59,7 @@ impl ApiError {
     /// Builds a validation error for one field. `pointer` is a JSON pointer into the body, `?NAME` for a query
     /// parameter, `{NAME}` for a path parameter, or the name of a header.
     pub(crate) fn invalid_at(pointer: &str, detail: impl Into<String>) -> Self {
-        Self::invalid(vec![FieldProblem { pointer: pointer.to_owned(), detail: detail.into() }])
+        Self::invalid(vec![FieldProblem::new(pointer.to_owned(), detail.into())])
     }
 
     /// Sets the field errors.

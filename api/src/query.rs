@@ -125,7 +125,7 @@ impl Query {
     }
 
     fn problem(&mut self, name: &str, detail: impl Into<String>) {
-        self.problems.push(Problem { pointer: format!("?{name}"), detail: detail.into() });
+        self.problems.push(Problem::new(format!("?{name}"), detail.into()));
     }
 }
 

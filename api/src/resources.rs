@@ -5,6 +5,7 @@ mod declaration;
 mod declare;
 mod declare_many;
 pub(crate) mod details;
+mod dismiss;
 pub(crate) mod editor;
 pub(crate) mod infrastructure_id;
 mod list;
@@ -69,6 +70,7 @@ pub(crate) const DELETE_RESOURCE: Call = Call::scoped("DeleteResource", Write);
 const DRAFT_CHECK: Call = Call::scoped("DraftCheck", Write);
 const TEST_CHECK: Call = Call::scoped("TestCheck", Write);
 const ACCEPT_PORTS: Call = Call::scoped("AcceptPorts", Write);
+const DISMISS_FAULT: Call = Call::scoped("DismissFault", Write);
 
 pub(crate) fn routes(routes: &mut Routes) {
     routes.add(Standard, GET_RESOURCE, routes!(get_resource));
@@ -84,6 +86,7 @@ pub(crate) fn routes(routes: &mut Routes) {
     routes.add(Standard, GET_RESOURCE_DETAILS, routes!(get_resource_details));
     routes.add(Standard, LIST_PORTS, routes!(list_ports));
     routes.add(Standard, ACCEPT_PORTS, routes!(accept_ports));
+    routes.add(Standard, DISMISS_FAULT, routes!(dismiss::dismiss_fault));
     routes.add(Standard, PUSH_OBSERVATION, routes!(push_observation));
     routes.add(Standard, PUSH_OBSERVATIONS, routes!(push_observations));
     routes.add(Standard, GET_NODE_METRICS, routes!(get_node_metrics));

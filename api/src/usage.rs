@@ -12,7 +12,7 @@ use std::{
 use axum::http::Extensions;
 use model::access::AccessRight::Manage;
 use parking_lot::Mutex;
-use raft::Shards;
+use raft::{PeerCall, Shards};
 use tokio::time::Instant;
 use utoipa_axum::routes;
 
@@ -28,8 +28,8 @@ pub(crate) fn routes(routes: &mut Routes) {
     routes.add(LargeRead, GET_API_USAGE, routes!(view::get_usage));
 }
 
-/// The call that returns a node's rows. It has no request body.
-const CALL: &str = "api-usage";
+/// The call that returns a node's rows.
+static CALL: PeerCall<(), Vec<(Key, Counts)>> = PeerCall::json_response("api-usage");
 const MAX_NAME_CHARS: usize = 100;
 
 /// The usage counters of this node. Clones share them.
@@ -51,9 +51,7 @@ impl Usage {
     /// Creates the counters, and serves them to the other nodes.
     pub(crate) fn start(shards: &Shards) -> Self {
         let usage = Self { table: Arc::default(), started: Instant::now() };
-        shards.register_call(CALL, usage.clone(), |usage, _, _| async move {
-            serde_json::to_vec(&usage.rows()).map_err(|error| error.to_string())
-        });
+        CALL.register(shards, usage.clone(), |usage, (), _| async move { Ok(usage.rows()) });
         usage
     }
 

@@ -1,6 +1,7 @@
 //! API representation of a resource.
 
 mod check;
+mod faults;
 mod fields;
 
 use std::{borrow::Cow, collections::BTreeMap};
@@ -18,6 +19,7 @@ use model::{Kinds, Owner, Policy, Resource};
 use raft::{DeclareOutcome, Row};
 
 pub(crate) use check::schemas as check_schemas;
+pub(crate) use faults::{ended_faults, open_faults};
 pub(crate) use fields::Fields;
 
 fn resource_change(outcome: DeclareOutcome) -> ResourceChange {
@@ -31,6 +33,8 @@ fn resource_change(outcome: DeclareOutcome) -> ResourceChange {
 pub(crate) fn resource_view(row: &Row, kinds: Kinds) -> ResourceView<'_> {
     let (spec, state) = (&row.resource.spec, &row.resource.state);
     let identity = &row.resource.identity;
+    // Clients write this view back, and a node of version 0.4.0 would reject the keys that came with faults.
+    let tracked = Some(&*row.resource).filter(|_| state.health.tracks_faults());
     ResourceView {
         resource_id: spec.id.as_str().into(),
         resource_type: spec.resource_type.as_str().into(),
@@ -44,6 +48,10 @@ pub(crate) fn resource_view(row: &Row, kinds: Kinds) -> ResourceView<'_> {
         probe_agent: spec.probe_agent.as_deref().map(Cow::from),
         health_status: row.resource.status().as_str().into(),
         reason: state.health.reason(),
+        reason_code: tracked.map(|resource| resource.reason_code().as_str().into()),
+        faults: tracked.map(open_faults),
+        ended_faults: ended_faults(&row.resource),
+        never_observed: tracked.is_some_and(Resource::is_never_observed).then_some(true),
         metrics: MetricsView::of(&state.metrics),
         last_updated: state.last_updated,
         health_since: state.health_since,
@@ -105,4 +113,29 @@ fn thresholds(policy: &Policy) -> BTreeMap<Cow<'_, str>, ThresholdView> {
         .iter()
         .map(|(metric, limits)| (metric.as_str().into(), limits.into()))
         .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use model::{ResourceSpec, ResourceType, ShardId, Term, fault::FAULT_RULES};
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn keys_that_an_older_node_would_reject_are_omitted_until_all_nodes_know_them() {
+        for (rules, is_shown) in [(FAULT_RULES - 1, false), (FAULT_RULES, true)] {
+            let spec = ResourceSpec::fed("host:a".parse().unwrap(), ResourceType::Host, "a", "all");
+            let mut resource = Resource::detached(Arc::new(spec));
+            resource.state.health.set_rules(rules);
+            let resource = Arc::new(resource);
+            let row = Row { resource, shard: ShardId(0), term: Term(1), stale_since: None };
+            let view = json!(resource_view(&row, Kinds::default()));
+            for key in ["reason_code", "faults", "never_observed"] {
+                assert_eq!(view.get(key).is_some(), is_shown, "{key} under rules {rules}");
+            }
+        }
+    }
 }

@@ -255,7 +255,7 @@ fn explain_rejection(error: CliError) -> CliError {
 }
 
 /// Names the argument instead of the JSON pointer of a request that the user has not seen.
-fn explain(Problem { pointer, detail }: &Problem) -> String {
+fn explain(Problem { pointer, detail, .. }: &Problem) -> String {
     match pointer.split('/').skip(1).collect::<Vec<_>>()[..] {
         ["target"] => format!("the address {detail}"),
         [.., "password_secret"] => format!("--password-secret: {detail}"),

@@ -2,6 +2,7 @@
 
 mod cause;
 mod details;
+mod faults;
 #[cfg(test)]
 mod fixture;
 mod metrics;
@@ -94,6 +95,7 @@ async fn fetch_optional(id: &ResourceId, part: &str, client: &Client) -> Result<
 fn page(output: &Output, all: &Description, kinds: Kinds) -> String {
     let resource = &all.resource;
     let mut page = head(output, all);
+    page.push_str(&faults::page(output, resource, now()));
     page.push_str(&cause::page(output, &all.consequences));
     page.push_str(&details::page(output, &all.details, now()));
     let reader = Reader::of(resource, &all.policy, kinds);

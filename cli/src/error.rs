@@ -4,7 +4,7 @@ use std::{io, process::ExitCode};
 
 use api_types::problem::{FieldView, ProblemView};
 use client::retry::parse_retry_after;
-use model::decode::Problem;
+use model::decode::{Problem, ProblemCode};
 use reqwest::StatusCode;
 use serde_json::Value;
 
@@ -115,7 +115,11 @@ impl ErrorResponse {
         if status.is_server_error() && !id.is_empty() {
             detail.push_str(&format!("\nfor details, search the node's log for request {id}"));
         }
-        let fault = |FieldView { pointer, detail }| Problem { pointer, detail };
+        let fault = |FieldView { pointer, detail, code }| Problem {
+            pointer,
+            detail,
+            code: code.as_deref().and_then(ProblemCode::from_name),
+        };
         let field_errors = problem.errors.into_iter().map(fault).collect();
         Self { status, detail: crate::text::printable_lines(&detail), field_errors }
     }

@@ -6,7 +6,7 @@ mod type_filter;
 
 use std::slice;
 
-use model::{ResourceId, decode::nearest};
+use model::{ResourceId, decode::did_you_mean};
 use reqwest::StatusCode;
 use serde_json::{Value, json};
 
@@ -110,8 +110,8 @@ async fn list(
 /// Returns the error for an id that is combined with a filter. The id may be a misspelt type.
 fn id_with_filter_error(id: &ResourceId) -> String {
     let known: Vec<&str> = type_filter::known().collect();
-    match nearest(id.as_str(), &known) {
-        hint if hint.starts_with(", did") && !id.as_str().contains(':') => {
+    match did_you_mean(id.as_str(), &known) {
+        Some(hint) if !id.as_str().contains(':') => {
             format!("there is no type `{id}`{hint}")
         }
         _ => "an id selects one resource; omit --selector, --namespace and --status".to_owned(),
@@ -138,8 +138,8 @@ async fn with_hint(id: &ResourceId, rejection: ErrorResponse, client: &Client) -
     if !id.as_str().contains(':') {
         known.extend(rows.iter().filter_map(|row| row.resource_id.rsplit(':').next()));
     }
-    let hint = nearest(id.as_str(), &known);
-    let hint = if hint.starts_with(", did") { hint } else { "; `bellwether get` lists all".into() };
+    let hint = did_you_mean(id.as_str(), &known);
+    let hint = hint.unwrap_or_else(|| "; `bellwether get` lists all".to_owned());
     ErrorResponse { detail: format!("there is no resource `{id}`{hint}"), ..rejection }
 }
 

@@ -36,6 +36,7 @@ pub mod import;
 pub mod login;
 pub mod logs;
 pub mod maintenance;
+pub mod not_in_force;
 pub mod objects;
 mod offsets;
 pub mod output;

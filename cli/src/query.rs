@@ -3,7 +3,7 @@
 mod chart;
 
 use clap::Args;
-use model::{Millis, WallTime, decode::nearest};
+use model::{Millis, WallTime, decode::did_you_mean};
 use serde_json::Value;
 
 use crate::{
@@ -121,7 +121,7 @@ async fn suggest_metric(expr: &str, client: &Client) -> Option<String> {
     if known.contains(&prefixed.as_str()) {
         return Some(format!(", did you mean `{prefixed}`?"));
     }
-    Some(nearest(expr, &known)).filter(|hint| hint.starts_with(", did"))
+    did_you_mean(expr, &known)
 }
 
 /// Formats the selected labels of a series as a selector.

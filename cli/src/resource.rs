@@ -1,6 +1,7 @@
 //! `bellwether resource`.
 
 mod bulk;
+mod dismiss;
 
 use clap::Subcommand;
 use model::{Kinds, ResourceId};
@@ -60,6 +61,8 @@ pub enum ResourceCommand {
     Clone(CloneArgs),
     /// Set or remove labels of resources
     Label(bulk::LabelArgs),
+    /// End the faults of a resource that can no longer be measured
+    Dismiss(dismiss::DismissArgs),
     /// Show a resource's lines from the log stores, by default of the last hour
     #[command(after_help = "Example:\n  bellwether resource logs shop --since 15m")]
     Logs {
@@ -139,6 +142,7 @@ pub async fn run(
         ResourceCommand::Apply(args) => objects::apply(&RESOURCE, args, client, output).await,
         ResourceCommand::Clone(args) => clone(args, client, output).await,
         ResourceCommand::Label(args) => bulk::label(args, client, output).await,
+        ResourceCommand::Dismiss(args) => dismiss::run(args, client).await,
         ResourceCommand::Logs { name, lines } => {
             let id = short_names::id_of(name, client).await?;
             logs::run(&RESOURCES, id.as_str(), lines, client, output).await

@@ -12,13 +12,13 @@ const MAX_AGREEMENT_MS: u64 = 1_000;
 
 static CLUSTER: OnceLock<Box<dyn Fn() -> WallTime + Send + Sync>> = OnceLock::new();
 
-/// Makes this process use the cluster's time, so that a node whose clock is off does not blame its targets. Only the
+/// Makes this process use the cluster's time, so that a node or agent whose clock is off does not blame its targets. Only the
 /// first call has an effect.
 pub fn follow(cluster: impl Fn() -> WallTime + Send + Sync + 'static) {
     CLUSTER.get_or_init(|| Box::new(cluster));
 }
 
-/// Returns the cluster's time on a node, and otherwise the local time.
+/// Returns the cluster's time on a node or an agent, and otherwise the local time.
 #[must_use]
 pub fn now() -> WallTime {
     CLUSTER.get().map_or_else(local_now, |cluster| cluster())

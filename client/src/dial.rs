@@ -13,7 +13,7 @@ use std::{
 };
 
 use futures_util::{StreamExt, stream::FuturesUnordered};
-use model::Miss;
+use model::{Miss, attempt::Cause};
 use tokio::{
     net::TcpStream,
     time::{Instant, sleep_until},
@@ -142,7 +142,8 @@ fn reached_itself(stream: &TcpStream, peer: SocketAddr) -> bool {
 /// (a miss).
 fn classify_connect_error(error: &io::Error, peer: SocketAddr) -> ProbeError {
     if error.kind() == io::ErrorKind::NetworkUnreachable && has_route(peer) {
-        return ProbeError::failed(format!("network unreachable: {peer}"));
+        let reason = format!("network unreachable: {peer}");
+        return ProbeError::unreached(Phase::Connecting, Cause::Unreachable, peer, reason);
     }
     ProbeError::io(error, Phase::Connecting, peer)
 }
@@ -166,10 +167,9 @@ mod tests {
     fn semantics_4_a_network_that_a_router_cannot_reach_is_no_miss() {
         let unreachable = io::Error::from(io::ErrorKind::NetworkUnreachable);
         let here = SocketAddr::from(([127, 0, 0, 1], 9));
-        assert_eq!(
-            classify_connect_error(&unreachable, here),
-            ProbeError::failed("network unreachable: 127.0.0.1:9")
-        );
+        let reported = classify_connect_error(&unreachable, here);
+        assert_eq!(reported.attempt().cause, Cause::Unreachable);
+        assert_eq!(reported.into_detail(), "network unreachable: 127.0.0.1:9");
         // A socket cannot send to the broadcast address without `SO_BROADCAST`.
         let nowhere = SocketAddr::from(([255, 255, 255, 255], 9));
         assert!(!classify_connect_error(&unreachable, nowhere).is_failure());

@@ -218,10 +218,10 @@ impl State {
                 ProbeError::missed(Miss::Resolver, format!("cannot resolve {displayed}: {detail}"))
             }
             Answer::NoAddress | Answer::Addresses(_) => {
-                ProbeError::failed(format!("{displayed} has no address"))
+                ProbeError::no_address(format!("{displayed} has no address"))
             }
             Answer::NoSuchName => {
-                ProbeError::failed(format!("NXDOMAIN: {displayed} does not exist"))
+                ProbeError::no_address(format!("NXDOMAIN: {displayed} does not exist"))
             }
         })
     }

@@ -4,8 +4,14 @@
 
 use std::{error::Error, fmt, io, iter::successors};
 
-use model::{Miss, Severity};
+pub use model::attempt::Phase;
+use model::{
+    Miss, Severity,
+    attempt::{Attempt, Cause},
+};
 use rustix::io::Errno;
+
+use crate::node_local::is_local_peer;
 
 /// The reason that a probe ended early.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -16,6 +22,8 @@ pub enum ProbeError {
         severity: Severity,
         /// The message for the user.
         reason: String,
+        /// The phase and the cause. Decisions use these, never the message.
+        attempt: Attempt,
     },
     /// This host could not run the check.
     Missed {
@@ -26,34 +34,33 @@ pub enum ProbeError {
     },
 }
 
-/// The phase of a connection in which an error occurred.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Phase {
-    /// The TCP handshake.
-    Connecting,
-    /// The TLS handshake.
-    Handshake,
-    /// Between the request and the response.
-    Waiting,
-    /// The body of the response.
-    Body,
-}
-
-impl fmt::Display for Phase {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Connecting => "while connecting",
-            Self::Handshake => "in the TLS handshake",
-            Self::Waiting => "while waiting for the response",
-            Self::Body => "in the body",
-        })
-    }
-}
-
 impl ProbeError {
-    /// Creates a failure of the target that counts towards CRITICAL.
+    /// Creates the failure of a target that has responded. It counts towards CRITICAL.
     pub fn failed(reason: impl Into<String>) -> Self {
-        Self::Failed { severity: Severity::Critical, reason: reason.into() }
+        Self::of(Attempt::new(Phase::Waiting, Cause::BadResponse), reason)
+    }
+
+    /// Creates a failure of the connection to `peer`, which is an address or an origin.
+    pub fn unreached(
+        phase: Phase,
+        cause: Cause,
+        peer: impl fmt::Display,
+        reason: impl Into<String>,
+    ) -> Self {
+        Self::of(unreached(phase, cause, peer), reason)
+    }
+
+    /// Creates the failure for a name without an address.
+    pub fn no_address(reason: impl Into<String>) -> Self {
+        Self::of(Attempt::new(Phase::Resolving, Cause::NoAddress), reason)
+    }
+
+    /// Creates the error for an attempt that did not pass.
+    pub fn of(attempt: Attempt, reason: impl Into<String>) -> Self {
+        match attempt.cause {
+            Cause::Missed(miss) => Self::missed(miss, reason),
+            _ => Self::Failed { severity: Severity::Critical, reason: reason.into(), attempt },
+        }
     }
 
     /// Creates a miss: an error of this host.
@@ -63,12 +70,12 @@ impl ProbeError {
 
     /// Creates the failure for a timeout.
     pub fn timed_out(phase: Phase, peer: impl fmt::Display) -> Self {
-        Self::failed(format!("timed out {phase} ({peer})"))
+        Self::unreached(phase, Cause::TimedOut, &peer, format!("timed out {phase} ({peer})"))
     }
 
     /// Creates the failure for a connection that the peer closed.
     pub fn closed(phase: Phase, peer: impl fmt::Display) -> Self {
-        Self::failed(format!("connection closed by {peer} {phase}"))
+        Self::unreached(phase, Cause::Closed, &peer, format!("connection closed by {peer} {phase}"))
     }
 
     /// Classifies a socket error.
@@ -76,20 +83,44 @@ impl ProbeError {
         if let Some(miss) = local_miss(error) {
             return Self::missed(miss, format!("{error} ({peer})"));
         }
-        match error.kind() {
+        let (cause, reason) = match error.kind() {
             io::ErrorKind::ConnectionRefused => {
-                Self::failed(format!("connection refused by {peer}"))
+                (Cause::Refused, format!("connection refused by {peer}"))
             }
             io::ErrorKind::ConnectionReset | io::ErrorKind::BrokenPipe => {
-                Self::failed(format!("connection reset by {peer} {phase}"))
+                (Cause::Closed, format!("connection reset by {peer} {phase}"))
             }
             io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionAborted => {
-                Self::closed(phase, peer)
+                return Self::closed(phase, peer);
             }
-            io::ErrorKind::TimedOut => Self::timed_out(phase, peer),
-            io::ErrorKind::HostUnreachable => Self::failed(format!("host unreachable: {peer}")),
-            _ => Self::failed(format!("{} {phase} ({peer})", without_os_code(error))),
+            io::ErrorKind::TimedOut => return Self::timed_out(phase, peer),
+            io::ErrorKind::HostUnreachable => {
+                (Cause::Unreachable, format!("host unreachable: {peer}"))
+            }
+            _ => {
+                // Libraries report data that they cannot parse as errors without a code.
+                let is_of_socket = phase == Phase::Connecting || error.raw_os_error().is_some();
+                let cause = if is_of_socket { Cause::Unreachable } else { Cause::BadResponse };
+                (cause, format!("{} {phase} ({peer})", without_os_code(error)))
+            }
+        };
+        Self::unreached(phase, cause, peer, reason)
+    }
+
+    /// Returns the attempt that ended with this error.
+    pub fn attempt(&self) -> Attempt {
+        match self {
+            Self::Failed { attempt, .. } => *attempt,
+            Self::Missed { reason, .. } => Attempt::missed(*reason),
         }
+    }
+
+    /// Rewrites the message of a failure, and retains its cause. A miss is not about the target, and stays unchanged.
+    pub fn map_reason(mut self, rewrite: impl FnOnce(&str) -> String) -> Self {
+        if let Self::Failed { reason, .. } = &mut self {
+            *reason = rewrite(reason);
+        }
+        self
     }
 
     /// Returns the message for the user.
@@ -118,6 +149,11 @@ impl ProbeError {
             None => later,
         }
     }
+}
+
+/// Returns the record of a failed connection to `peer`, which is an address or an origin.
+pub fn unreached(phase: Phase, cause: Cause, peer: impl fmt::Display) -> Attempt {
+    Attempt { is_node_local: is_local_peer(&peer.to_string()), ..Attempt::new(phase, cause) }
 }
 
 /// Finds the first error of type `E` in a chain of causes.
@@ -181,14 +217,30 @@ mod tests {
 
     #[test]
     fn semantics_4_errors_of_the_target_are_failures() {
-        for (errno, reason) in [
-            (Errno::CONNREFUSED, "connection refused by 10.0.0.1:80"),
-            (Errno::CONNRESET, "connection reset by 10.0.0.1:80 while connecting"),
-            (Errno::TIMEDOUT, "timed out while connecting (10.0.0.1:80)"),
-            (Errno::HOSTUNREACH, "host unreachable: 10.0.0.1:80"),
-            (Errno::PROTO, "protocol error while connecting (10.0.0.1:80)"),
+        for (errno, cause, reason) in [
+            (Errno::CONNREFUSED, Cause::Refused, "connection refused by 10.0.0.1:80"),
+            (Errno::CONNRESET, Cause::Closed, "connection reset by 10.0.0.1:80 while connecting"),
+            (Errno::TIMEDOUT, Cause::TimedOut, "timed out while connecting (10.0.0.1:80)"),
+            (Errno::HOSTUNREACH, Cause::Unreachable, "host unreachable: 10.0.0.1:80"),
+            (Errno::PROTO, Cause::Unreachable, "protocol error while connecting (10.0.0.1:80)"),
         ] {
-            assert_eq!(io(errno), ProbeError::failed(reason));
+            assert_eq!(io(errno), ProbeError::of(Attempt::new(Phase::Connecting, cause), reason));
+        }
+    }
+
+    #[test]
+    fn a_failure_depends_on_the_node_unless_the_peer_is_on_its_machine() {
+        for (peer, depends) in [
+            ("10.0.0.1:80", true),
+            ("2001:db8::1", true),
+            ("https://shop.example", true),
+            ("127.0.1.1:80", false),
+            ("[::1]:80", false),
+            ("::1", false),
+            ("http://localhost:9090", false),
+        ] {
+            let error = ProbeError::timed_out(Phase::Waiting, peer).map_reason(|_| "late".into());
+            assert_eq!(error.attempt().may_depend_on_node(), depends, "{peer}");
         }
     }
 

@@ -19,7 +19,7 @@ use reqwest::{
 use crate::tls::TlsOptions;
 
 pub use redact::{Redactor, send};
-pub use target::{TargetClient, probe_error};
+pub use target::{TargetClient, attempt, probe_error};
 
 /// Settings of an HTTP client. The default has a timeout, trusts the system's CAs, connects directly and follows no
 /// redirect.

@@ -26,5 +26,5 @@ pub use self::{
     budget::Budget,
     client::Client,
     error::{Phase, ProbeError},
-    node_local::is_node_local,
+    node_local::{is_local_peer, is_node_local},
 };

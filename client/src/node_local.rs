@@ -15,3 +15,11 @@ pub fn is_node_local(host: &str) -> bool {
         Err(_) => NAMES.contains(&name) || name.ends_with(".localhost"),
     }
 }
+
+/// Like [`is_node_local`], for a host that may have a scheme and a port.
+#[must_use]
+pub fn is_local_peer(peer: &str) -> bool {
+    let authority = peer.split_once("://").map_or(peer, |(_, rest)| rest);
+    let without_port = authority.rsplit_once(':').map_or(authority, |(host, _)| host);
+    is_node_local(authority) || is_node_local(without_port)
+}

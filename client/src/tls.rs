@@ -244,13 +244,10 @@ impl Peer {
 
     /// Adds the likely cause, a missing client certificate, to the error of a connection that ended early.
     pub fn with_certificate_hint(&self, error: ProbeError) -> ProbeError {
-        match error {
-            ProbeError::Failed { severity, reason } if self.wants_certificate() => {
-                let reason = format!("{reason}; {}", reasons::CLIENT_CERTIFICATE_REQUIRED);
-                ProbeError::Failed { severity, reason }
-            }
-            other => other,
+        if !self.wants_certificate() {
+            return error;
         }
+        error.map_reason(|reason| format!("{reason}; {}", reasons::CLIENT_CERTIFICATE_REQUIRED))
     }
 }
 

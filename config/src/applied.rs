@@ -11,7 +11,7 @@ use std::{
 
 use model::{
     Kinds, ResourceSpec,
-    decode::{Fields, Problem, Problems, child},
+    decode::{Fields, Problem, ProblemCode, Problems, child},
     spec::{Defaults, Origin, SpecDecoder},
 };
 use serde_json::Value;
@@ -69,7 +69,7 @@ pub fn read(
         let detail = format!(
             "is larger than {MAX_DOCUMENT_MIB} MiB after templates are expanded; declare fewer resources"
         );
-        return Err(vec![Problem { pointer: String::new(), detail }]);
+        return Err(vec![Problem::new(String::new(), detail)]);
     }
     Ok(Applied { document, resources })
 }
@@ -240,7 +240,8 @@ impl Draft {
             None if problems.is_empty() => {
                 let names: Vec<_> = files.iter().map(|file| file.display().to_string()).collect();
                 let detail = "is empty; to stop monitoring all resources, write `resources: []`";
-                Err(InvalidConfig::new(vec![ConfigProblem::of_file(names.join(", "), detail)]))
+                let problem = ConfigProblem::of_file(names.join(", "), detail);
+                Err(InvalidConfig::new(vec![problem.with_code(Some(ProblemCode::EmptyFile))]))
             }
             _ => Err(InvalidConfig::new(problems)),
         }
@@ -340,8 +341,7 @@ mod tests {
         let input = || Ok("# nothing\n".to_owned());
         let draft = Draft::read(&files, input).unwrap();
         assert_eq!(draft.document(), &json!({"resources": [{"name": "a"}, {"name": "b"}]}));
-        let invalid =
-            Problem { pointer: "/resources/1/name".to_owned(), detail: "is bad".to_owned() };
+        let invalid = Problem::new("/resources/1/name".to_owned(), "is bad".to_owned());
         let located = draft.locate(vec![invalid]).to_string();
         assert!(located.ends_with("b.yaml:3: resources[0].name: is bad\n"), "{located}");
         let empty = Draft::read(&files[2..], input).unwrap_err().to_string();

@@ -7,7 +7,7 @@ use std::{
 
 use model::{
     Kinds,
-    decode::{Fields, Problem, Problems},
+    decode::{Fields, Problem, ProblemCode, Problems},
 };
 use serde_json::Value;
 use sha2::{Digest, Sha256};
@@ -165,7 +165,7 @@ impl Document {
         self.problems.extend(locate(unexpanded));
         let mut errors = errors.into_vec();
         if self.ignores_unreadable {
-            errors.retain(|error| !error.detail.starts_with(crate::secrets::UNREADABLE));
+            errors.retain(|error| error.code != Some(ProblemCode::UnreadableFile));
         }
         self.problems.extend(locate(errors));
         if !self.problems.is_empty() {

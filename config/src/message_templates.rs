@@ -82,7 +82,7 @@ impl Renderer {
         spec.labels = all.map(|(key, value)| (key, value.clone())).collect();
         if spec.labels.len() > MAX_LABELS {
             let detail = format!("a resource has at most {MAX_LABELS} labels");
-            return Err(vec![Problem { pointer: "/labels".to_owned(), detail }]);
+            return Err(vec![Problem::new("/labels".to_owned(), detail)]);
         }
         Ok(spec)
     }

@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use model::decode::ProblemCode;
 use serde::Serialize;
 
 use super::location::{Location, LocationTree, Source, Sources};
@@ -20,6 +21,9 @@ pub struct ConfigProblem {
     pub key: String,
     /// The message, which may include the allowed values and the nearest known key.
     pub detail: String,
+    /// See [`model::decode::Problem::code`].
+    #[serde(skip)]
+    pub code: Option<ProblemCode>,
     /// The sort key.
     #[serde(skip)]
     order: Option<Location>,
@@ -36,7 +40,7 @@ impl ConfigProblem {
     /// Creates a problem that concerns a whole file, such as a read error.
     pub fn of_file(source: impl Into<String>, detail: impl Into<String>) -> Self {
         let (source, detail) = (source.into(), detail.into());
-        Self { source, line: None, key: String::new(), detail, order: None }
+        Self { source, line: None, key: String::new(), detail, code: None, order: None }
     }
 
     /// Creates a problem at a location.
@@ -51,7 +55,14 @@ impl ConfigProblem {
             Source::Override(_) => None,
         };
         let source = sources.name(location.source).to_owned();
-        Self { source, line, key: key.into(), detail: detail.into(), order: Some(location) }
+        Self {
+            source,
+            line,
+            key: key.into(),
+            detail: detail.into(),
+            code: None,
+            order: Some(location),
+        }
     }
 
     /// Converts a decoder's problem by resolving its pointer to a file and line.
@@ -61,7 +72,11 @@ impl ConfigProblem {
         problem: model::decode::Problem,
     ) -> Self {
         let found = root.find(&problem.pointer);
-        Self::at(sources, found.location, found.key, problem.detail)
+        Self::at(sources, found.location, found.key, problem.detail).with_code(problem.code)
+    }
+
+    pub(crate) fn with_code(self, code: Option<ProblemCode>) -> Self {
+        Self { code, ..self }
     }
 }
 

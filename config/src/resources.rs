@@ -8,7 +8,7 @@ use std::{
 
 use model::{
     ResourceId, ResourceSpec, ResourceType,
-    decode::{Fields, Problems, nearest},
+    decode::{Fields, Problems, did_you_mean},
     spec::SpecDecoder,
 };
 use serde_json::Value;
@@ -131,7 +131,5 @@ fn may_be_enrolled(id: &ResourceId, agents: &BTreeSet<&str>) -> bool {
 
 fn hint(parent: &ResourceId, known: &BTreeSet<&str>) -> String {
     let known: Vec<&str> = known.iter().copied().collect();
-    let hint = nearest(parent.as_str(), &known);
-    // The other form of the hint lists all allowed values, which can be 250,000 ids.
-    if hint.starts_with(", did you mean") { hint } else { String::new() }
+    did_you_mean(parent.as_str(), &known).unwrap_or_default()
 }

@@ -9,16 +9,13 @@ use std::{
 
 use model::{
     Kinds, ResourceSpec,
-    decode::{Fields, Problems, word},
+    decode::{Fields, InvalidValue, ProblemCode, Problems, word},
     kind::{FileContent, Key, Table, ValueType},
     origins::AllowedOrigin,
 };
 
 /// The maximum size of a secret or certificate file, in bytes.
 const MAX_FILE_BYTES: u64 = 1 << 20;
-
-/// The start of the error for a file that is missing or inaccessible.
-pub const UNREADABLE: &str = "cannot read ";
 
 /// The PEM header of a certificate.
 pub const PEM_CERTIFICATE: &str = "-----BEGIN CERTIFICATE-----";
@@ -66,8 +63,8 @@ pub(crate) fn decode(
             table.reject("the name of a secret must be 1 to 100 bytes long");
         } else if let Some(path) = table.get::<String>("file") {
             let file = place(&table.at("file"), &path);
-            if let Err(detail) = check_readable(&file, None) {
-                table.problem("file", detail);
+            if let Err(error) = check_readable(&file, None) {
+                table.invalid("file", error);
             }
             secrets.insert(name.to_owned(), Secret { file, origins });
         }
@@ -99,7 +96,7 @@ pub(crate) fn report_disallowed_origins(
 /// Resolves the paths of the files that checks refer to, and caches the result of validating each file.
 pub(crate) struct FileValidator {
     kinds: Kinds,
-    seen: HashMap<(PathBuf, FileContent), Option<String>>,
+    seen: HashMap<(PathBuf, FileContent), Option<InvalidValue>>,
 }
 
 impl FileValidator {
@@ -142,12 +139,12 @@ impl FileValidator {
                 FileContent::PrivateKey => check_readable(&path, Some(PEM_KEY)).err(),
                 FileContent::Anything => check_readable(&path, None).err(),
                 FileContent::Directory => std::fs::read_dir(&path).err().map(|reason| {
-                    format!("{UNREADABLE}the directory {}: {reason}", path.display())
+                    unreadable(&format!("the directory {}", path.display()), &reason)
                 }),
                 FileContent::Output | FileContent::Runtime => None,
             });
-        if let Some(detail) = result {
-            problems.report(pointer, detail.clone());
+        if let Some(error) = result {
+            problems.add(error.clone().at(pointer));
         }
         *written = path.to_string_lossy().into_owned();
     }
@@ -158,27 +155,33 @@ impl FileValidator {
 /// # Errors
 ///
 /// The file is unreadable, empty, too large, or does not contain `marker`.
-pub fn check_readable(path: &Path, marker: Option<&str>) -> Result<(), String> {
+pub fn check_readable(path: &Path, marker: Option<&str>) -> Result<(), InvalidValue> {
     let content = content(path)?;
     match marker {
         Some(marker) if !String::from_utf8_lossy(&content).contains(marker) => {
             let what = if marker == PEM_CERTIFICATE { "certificate" } else { "private key" };
-            Err(format!("{} contains no PEM {what}", path.display()))
+            Err(format!("{} contains no PEM {what}", path.display()).into())
         }
         _ => Ok(()),
     }
 }
 
 /// Validates the CA file of a check. Checks accept more certificate formats than other users of CA files.
-fn check_ca_file(path: &Path) -> Result<(), String> {
+fn check_ca_file(path: &Path) -> Result<(), InvalidValue> {
     let is_valid = client::tls::has_certificates(&content(path)?);
-    is_valid.then_some(()).ok_or_else(|| format!("{} contains no PEM certificate", path.display()))
+    is_valid
+        .then_some(())
+        .ok_or_else(|| format!("{} contains no PEM certificate", path.display()).into())
 }
 
-fn content(path: &Path) -> Result<Vec<u8>, String> {
-    let failed = |e: std::io::Error| format!("{UNREADABLE}{}: {e}", path.display());
+fn unreadable(what: &str, reason: &std::io::Error) -> InvalidValue {
+    InvalidValue::new(ProblemCode::UnreadableFile, format!("cannot read {what}: {reason}"))
+}
+
+fn content(path: &Path) -> Result<Vec<u8>, InvalidValue> {
+    let failed = |reason: std::io::Error| unreadable(&path.display().to_string(), &reason);
     if !std::fs::metadata(path).map_err(failed)?.is_file() {
-        return Err(format!("{} is not a file", path.display()));
+        return Err(format!("{} is not a file", path.display()).into());
     }
     let mut content = Vec::new();
     File::open(path)
@@ -187,10 +190,10 @@ fn content(path: &Path) -> Result<Vec<u8>, String> {
         .read_to_end(&mut content)
         .map_err(failed)?;
     if content.len() as u64 > MAX_FILE_BYTES {
-        return Err(format!("{} is larger than {MAX_FILE_BYTES} bytes", path.display()));
+        return Err(format!("{} is larger than {MAX_FILE_BYTES} bytes", path.display()).into());
     }
     if content.trim_ascii().is_empty() {
-        return Err(format!("{} is empty", path.display()));
+        return Err(format!("{} is empty", path.display()).into());
     }
     Ok(content)
 }

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use kit::sink::SinkKind;
 use model::{
-    decode::{Fields, Problems, text},
+    decode::{Fields, InvalidValue, Problems, text},
     kind::{Context, FileContent},
     spec::Origin,
 };
@@ -134,10 +134,10 @@ fn sink(
 }
 
 /// Validates a file that a sink refers to, and returns its path.
-pub(crate) fn file(path: &Path, file_content: FileContent) -> Result<String, String> {
+pub(crate) fn file(path: &Path, file_content: FileContent) -> Result<String, InvalidValue> {
     match file_content {
         FileContent::Output if path.is_dir() => {
-            return Err(format!("{} is a directory", path.display()));
+            return Err(format!("{} is a directory", path.display()).into());
         }
         FileContent::Output | FileContent::Directory | FileContent::Runtime => {}
         FileContent::Anything => check_readable(path, None)?,

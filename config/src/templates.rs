@@ -52,7 +52,7 @@ pub(crate) fn expand(
     let (sources, source_locations) = list(root, child_locations, "sources");
     for (n, (value, place)) in sources.iter_mut().zip(source_locations).enumerate() {
         if let Err(detail) = templates.apply(value, place, &mut budget) {
-            problems.push(Problem { pointer: format!("/sources/{n}/use"), detail });
+            problems.push(Problem::new(format!("/sources/{n}/use"), detail));
         }
         let pointer = format!("/sources/{n}");
         problems.extend(templates.supply(value, place.location, &pointer, &mut budget));
@@ -63,7 +63,7 @@ pub(crate) fn expand(
         match templates.apply(value, place, &mut budget) {
             Ok(()) if has_rejected_url(value) => {}
             Ok(()) => problems.extend(target::move_into_check(kinds, value, place, &pointer)),
-            Err(detail) => problems.push(Problem { pointer: child(&pointer, "use"), detail }),
+            Err(detail) => problems.push(Problem::new(child(&pointer, "use"), detail)),
         }
     }
     for note in ids::disambiguate(resources, child_locations, namespace.as_deref()) {
@@ -106,7 +106,7 @@ impl Templates {
         let written = match declared_templates(tree) {
             Ok(written) => written,
             Err(detail) => {
-                problems.push(Problem { pointer: "/templates".to_owned(), detail });
+                problems.push(Problem::new("/templates".to_owned(), detail));
                 BTreeMap::new()
             }
         };
@@ -120,7 +120,7 @@ impl Templates {
                 Some((pointer, format!("expected a mapping, found {}", kind(&tree.value))))
             };
             if let Some((pointer, detail)) = error {
-                problems.push(Problem { pointer, detail });
+                problems.push(Problem::new(pointer, detail));
                 // Register the invalid template, so that resources that use it get no second error.
                 expanded
                     .by_name

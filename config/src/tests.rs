@@ -276,3 +276,16 @@ fn any_text_loads_or_is_rejected_with_its_line() {
         });
     });
 }
+
+#[test]
+fn only_missing_files_are_ignored_as_unreadable() {
+    let files = Files::new(&[
+        ("b.yaml", "secrets: {a: {file: gone}, b: {file: blank}}\n"),
+        ("blank", "\n"),
+    ]);
+    let mut document = Document::read(&files.0.path().join("b.yaml")).unwrap();
+    document.ignore_unreadable();
+    let problems = document.decode(KINDS, decode).unwrap_err().problems;
+    let keys: Vec<_> = problems.iter().map(|problem| problem.key.as_str()).collect();
+    assert_eq!(keys, ["secrets.b.file"]);
+}

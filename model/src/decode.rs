@@ -4,9 +4,11 @@
 //! back to a line, or returns it to the client.
 
 pub(crate) mod hints;
+mod problem;
 
 use std::{cell::RefCell, sync::LazyLock};
 
+pub use problem::{InvalidValue, Problem, ProblemCode};
 use serde_json::{Map, Value};
 
 use crate::{Millis, ResourceId};
@@ -18,15 +20,6 @@ const MAX_HINTS: usize = 100;
 /// Maximum characters of one key in a pointer. No valid key is longer.
 const MAX_POINTER_KEY_CHARS: usize = 300;
 
-/// One error or warning in a document.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Problem {
-    /// The location, as an RFC 6901 JSON pointer.
-    pub pointer: String,
-    /// The problem and the allowed values.
-    pub detail: String,
-}
-
 /// Collects problems in the order in which they are found.
 #[derive(Debug, Default)]
 pub struct Problems {
@@ -37,12 +30,17 @@ pub struct Problems {
 impl Problems {
     /// Records an error.
     pub fn report(&self, pointer: impl Into<String>, detail: impl Into<String>) {
-        self.errors.borrow_mut().push(Problem { pointer: pointer.into(), detail: detail.into() });
+        self.add(Problem::new(pointer.into(), detail.into()));
+    }
+
+    /// Records an error that may have a code.
+    pub fn add(&self, problem: Problem) {
+        self.errors.borrow_mut().push(problem);
     }
 
     /// Records a warning, which leaves the document valid. Only [`Self::take_warnings`] returns it.
     pub fn warn(&self, pointer: impl Into<String>, detail: impl Into<String>) {
-        self.warnings.borrow_mut().push(Problem { pointer: pointer.into(), detail: detail.into() });
+        self.warnings.borrow_mut().push(Problem::new(pointer.into(), detail.into()));
     }
 
     /// Removes and returns the warnings.
@@ -116,6 +114,18 @@ impl<'a> Fields<'a> {
     ) -> Option<T> {
         let value = self.raw(key)?;
         parse(value).map_err(|detail| self.problem(key, detail)).ok()
+    }
+
+    /// Like [`Self::optional`], for a key whose value must be a string.
+    pub fn optional_string<T>(
+        &mut self,
+        key: &'static str,
+        parse: impl FnOnce(&Value) -> Result<T, String>,
+    ) -> Option<T> {
+        let value = self.raw(key)?;
+        let code = (!value.is_string()).then_some(ProblemCode::ExpectedString);
+        let report = |detail| self.problems.add(Problem { pointer: self.at(key), detail, code });
+        parse(value).map_err(report).ok()
     }
 
     /// Decodes a required key.
@@ -266,16 +276,22 @@ pub(crate) fn entries<'a>(
 /// Returns ", did you mean `x`?" for the nearest candidate, or the list of allowed values.
 #[must_use]
 pub fn nearest(found: &str, known: &[&str]) -> String {
+    match did_you_mean(found, known) {
+        Some(hint) => hint,
+        None if known.is_empty() => String::new(),
+        None => format!("; allowed are {}", known.join(", ")),
+    }
+}
+
+/// Returns ", did you mean `x`?" if a candidate is similar.
+#[must_use]
+pub fn did_you_mean(found: &str, known: &[&str]) -> Option<String> {
     let found: String = found.chars().take(MAX_MESSAGE_KEY_CHARS).collect();
-    let best = known
+    let (likeness, candidate) = known
         .iter()
         .map(|candidate| (strsim::normalized_damerau_levenshtein(&found, candidate), candidate))
-        .max_by(|a, b| a.0.total_cmp(&b.0));
-    match best {
-        Some((likeness, candidate)) if likeness >= 0.5 => format!(", did you mean `{candidate}`?"),
-        Some(_) => format!("; allowed are {}", known.join(", ")),
-        None => String::new(),
-    }
+        .max_by(|a, b| a.0.total_cmp(&b.0))?;
+    (likeness >= 0.5).then(|| format!(", did you mean `{candidate}`?"))
 }
 
 /// Returns the JSON pointer of `key` below `pointer` (RFC 6901). An overlong key is truncated.

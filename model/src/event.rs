@@ -7,7 +7,10 @@ use uuid::Uuid;
 use crate::{
     Generation, Health, HealthStatus, Incarnation, Labels, Metrics, Offset, ResourceId,
     ResourceSpec, ResourceType, Revision, Sequence, ShardId, Term, WallTime,
-    change::ResourceChange, health::Input, schema_evolution,
+    change::ResourceChange,
+    fault::{EndedFault, OpenFault, ReasonCode},
+    health::Input,
+    schema_evolution,
 };
 
 /// The type of an event.
@@ -82,6 +85,15 @@ pub struct Event {
     pub action: Option<Box<ActionUpdate>>,
     /// The rollout, failover or other operation that an [`EventKind::Changed`] reports.
     pub change: Option<Box<ResourceChange>>,
+    /// The open faults, worst first; empty before [`crate::fault::FAULT_RULES`].
+    #[serde(default)]
+    pub faults: Vec<OpenFault>,
+    /// The faults that have ended since the previous event.
+    #[serde(default)]
+    pub ended_faults: Vec<EndedFault>,
+    /// The kind of explanation in `reason`; `None` before [`crate::fault::FAULT_RULES`].
+    #[serde(default)]
+    pub reason_code: Option<ReasonCode>,
 }
 
 /// First rules version whose nodes know actions.
@@ -233,6 +245,16 @@ impl Event {
         if let Some(description) = &self.description {
             data["resource"] = json!(description);
         }
+        // An event that an older version has published must stay the same when it is sent again.
+        if let Some(code) = self.reason_code {
+            data["reason_code"] = code.as_str().into();
+        }
+        if !self.faults.is_empty() {
+            data["faults"] = self.faults.iter().map(OpenFault::to_json).collect();
+        }
+        if !self.ended_faults.is_empty() {
+            data["ended_faults"] = self.ended_faults.iter().map(EndedFault::to_json).collect();
+        }
         if let Some(action) = &self.action {
             data["action"] = json!(action);
         }
@@ -267,6 +289,9 @@ mod tests {
             decided_from: None,
             action: None,
             change: None,
+            faults: Vec::new(),
+            ended_faults: Vec::new(),
+            reason_code: None,
             description: None,
         }
     }

@@ -5,6 +5,7 @@
 mod estimates;
 mod flapping;
 mod observed;
+mod open_faults;
 mod pending;
 mod steady;
 mod streak;
@@ -17,6 +18,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Metrics, Millis, Outcome, Policy, ShardTime,
+    fault::FAULT_RULES,
+    legacy_text,
     observation::SourceObservation,
     outcome::{Severity, sanitize},
     schema_evolution,
@@ -25,15 +28,16 @@ use crate::{
 pub use estimates::{ADAPTIVE_TTL, ESTIMATE_RULES, Estimate, Estimates};
 use flapping::Flaps;
 use observed::ObservedFaults;
+pub use open_faults::TrackedFaults;
 pub use pending::Pending;
 use streak::{Streak, Verdict};
-pub use subjects::append_subject;
 
 /// The latest rules version that this build supports. A Raft group adopts a version once all its nodes support it
 /// (SEMANTICS 3); earlier decisions replay under their original version. Version 3 decides like version 2 and stores
 /// checks of any kind; 4 adds observations from sources, 5 samples, and 6 alerts and uptime. For version 7 see
-/// [`PUSH_RULES`], [`ESTIMATE_RULES`] and [`crate::diagnosis::DIAGNOSIS_RULES`]. Version 8 stores `confirm`.
-pub const RULES: u32 = 8;
+/// [`PUSH_RULES`], [`ESTIMATE_RULES`] and [`crate::diagnosis::DIAGNOSIS_RULES`]. Version 8 stores `confirm`, and
+/// for version 9 see [`FAULT_RULES`].
+pub const RULES: u32 = 9;
 /// First rules under which a push check's `ttl` may exceed 7 days, keeps running across leader changes, and leaves
 /// the last report in the reason when it expires.
 pub const PUSH_RULES: u32 = 7;
@@ -124,6 +128,8 @@ pub enum Input {
     Still,
     /// The resource's root cause has recovered, but the resource has not.
     Alone,
+    /// A person dismissed the fault with this code and subject, which could not be measured.
+    Dismissed(String, Option<String>),
 }
 
 /// A change of the reported status, or of the set of problems while the status stays the same.
@@ -212,7 +218,7 @@ struct ProblemSet {
     mute: bool,
     check: Option<Severity>,
     limits: Vec<(String, Severity)>,
-    seen: Vec<(Box<str>, HealthStatus)>,
+    seen: Vec<observed::Problem>,
 }
 
 impl Health {
@@ -240,10 +246,16 @@ impl Health {
         self.beneath == HealthStatus::Unknown && !self.mute && self.streak == Streak::default()
     }
 
-    /// Returns true if the `ttl` of a push check has expired without a report, also during a maintenance window.
+    /// Returns true if all nodes track the resource's faults.
     #[must_use]
-    pub fn is_overdue(&self) -> bool {
-        self.mute && self.beneath == HealthStatus::Unknown && self.reason.contains(OVERDUE_PREFIX)
+    pub fn tracks_faults(&self) -> bool {
+        self.rules >= FAULT_RULES
+    }
+
+    pub(crate) fn is_overdue_by_reason(&self) -> bool {
+        self.mute
+            && self.beneath == HealthStatus::Unknown
+            && legacy_text::overdue::is_overdue(&self.reason)
     }
 
     /// Outcome and message of the last result, followed by the current reason if that adds something, such as an
@@ -336,6 +348,9 @@ impl Health {
                 // The parent is not named, because some readers may not have access to it.
                 let still = format!("did not recover with what it depends on: {}", self.reason);
                 self.reason = sanitize(&still);
+            }
+            Input::Dismissed(code, subject) => {
+                self.dismiss(policy, now, (code, subject.as_deref()));
             }
         }
         let to = self.status();

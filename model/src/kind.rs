@@ -226,7 +226,7 @@ impl KeyProblems {
     /// Adds a problem at a key such as `url`, or a nested one such as `headers/Host`.
     pub fn add(&mut self, key: &str, detail: impl Into<String>) {
         let pointer = key.splitn(2, '/').fold(self.at.clone(), |at, key| child(&at, key));
-        self.problems.push(Problem { pointer, detail: detail.into() });
+        self.problems.push(Problem::new(pointer, detail.into()));
     }
 
     /// Adds the problems that `find` reports for an item of the list at `key`.

@@ -3,6 +3,7 @@
 //! Invariant: these types never change. Fields are identified only by their order.
 
 pub(crate) mod checks;
+mod observation;
 
 use std::collections::BTreeMap;
 
@@ -229,6 +230,7 @@ impl Legacy for ResourceState {
             missed: None,
             diagnosis: None,
             job: None,
+            faults: None,
         })
     }
 }
@@ -286,6 +288,9 @@ impl Legacy for Event {
             decided_from: rest.decided_from,
             action: None,
             change: None,
+            faults: Vec::new(),
+            ended_faults: Vec::new(),
+            reason_code: None,
             description: None,
         })
     }

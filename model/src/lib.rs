@@ -7,6 +7,7 @@
 
 pub mod access;
 pub mod agent;
+pub mod attempt;
 mod backoff;
 pub mod change;
 pub mod check;
@@ -19,6 +20,8 @@ pub mod delivery;
 pub mod details;
 pub mod diagnosis;
 pub mod event;
+pub mod facts;
+pub mod fault;
 #[doc(hidden)]
 pub mod fuzzing;
 pub mod health;
@@ -27,6 +30,7 @@ mod hexadecimal;
 pub mod ids;
 pub mod kind;
 mod legacy;
+pub mod legacy_text;
 pub mod maintenance;
 pub mod metrics;
 pub mod not_monitored;

@@ -1,10 +1,10 @@
 //! The metrics of a resource. A value that was not measured is absent, never 0.
 
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use serde::{Deserialize, Serialize};
 
-use crate::Pairs;
+use crate::{Pairs, facts::Facts, fault::FAULT_RULES, schema_evolution};
 
 /// Maximum number of extra metrics in one observation.
 pub const MAX_EXTRA: usize = 64;
@@ -13,6 +13,7 @@ pub const MAX_NAME: usize = 100;
 
 /// The metrics of one observation: the contract's six as fields, all others in `extra`.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(remote = "Self")]
 pub struct Metrics {
     /// CPU usage, 0 to 100.
     pub cpu_usage_percent: Option<f64>,
@@ -28,9 +29,34 @@ pub struct Metrics {
     pub ready_replicas: Option<u64>,
     /// All other metrics, by name. Rows, events and log entries share one allocation.
     pub extra: Arc<Pairs<f64>>,
+    /// The facts that are not numbers. Nodes before [`FAULT_RULES`] send none, and cannot read them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub facts: Option<Arc<Facts>>,
 }
 
+schema_evolution::marked!(Metrics, "Metrics");
+
 impl Metrics {
+    /// Returns the facts, which are empty if there are none.
+    #[must_use]
+    pub fn facts(&self) -> &Facts {
+        static NONE: LazyLock<Facts> = LazyLock::new(Facts::default);
+        self.facts.as_deref().unwrap_or_else(|| &NONE)
+    }
+
+    /// Returns the facts, to add to them.
+    pub fn facts_mut(&mut self) -> &mut Facts {
+        Arc::make_mut(self.facts.get_or_insert_default())
+    }
+
+    /// Returns the metrics for a reader that knows only this rules version. For a check's result, see
+    /// [`crate::facts::for_rules`].
+    #[must_use]
+    pub fn for_rules(mut self, rules: u32) -> Self {
+        self.facts.take_if(|_| rules < FAULT_RULES);
+        self
+    }
+
     /// Returns a metric by name, from the fields or from `extra`.
     #[must_use]
     pub fn get(&self, name: &str) -> Option<f64> {
@@ -78,6 +104,9 @@ impl Metrics {
                 remaining -= usize::from(keep);
                 keep
             });
+        }
+        if let Some(facts) = &mut self.facts {
+            Arc::make_mut(facts).sanitize();
         }
         self
     }

@@ -3,13 +3,21 @@
 //! Invariant: the source reports how long a fault has lasted, and the shard decides when it affects the status, so hold
 //! times survive restarts of the source.
 
+mod detail;
+
 use serde::{Deserialize, Serialize};
 
-use crate::{HealthStatus, Metrics, Millis, ResourceId, Revision, outcome::sanitize};
+use crate::{
+    HealthStatus, Metrics, Millis, ResourceId, Revision, fault::FAULT_RULES, outcome::sanitize,
+    schema_evolution,
+};
+pub use detail::Detail;
 
 /// Maximum number of faults per resource, and of steps per fault.
-pub const MAX_FAULTS: usize = 16;
+pub const MAX_FAULTS: usize = 64;
 const MAX_STEPS: usize = 4;
+/// Maximum number of faults per resource before [`FAULT_RULES`].
+const LEGACY_MAX_FAULTS: usize = 16;
 /// Maximum length of a fault's name, in bytes.
 const MAX_NAME: usize = 100;
 
@@ -27,9 +35,10 @@ pub struct SourceObservation {
 
 /// One problem of a resource.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(remote = "Self", deny_unknown_fields)]
 pub struct Fault {
-    /// The fault's identity. Its duration accumulates as long as this name is reported, even if the reason changes.
+    /// The fault's code. Its duration accumulates as long as this name and its subject are reported, even if the reason
+    /// changes.
     pub name: Box<str>,
     /// The current description, for users.
     pub reason: String,
@@ -39,7 +48,12 @@ pub struct Fault {
     pub lasted: Millis,
     /// The root cause, if it is another resource. Paging for this fault is then suppressed.
     pub because: Option<Cause>,
+    /// The subject, value and limit; see [`Self::about`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub detail: Option<Box<Detail>>,
 }
+
+schema_evolution::marked!(Fault, "Fault");
 
 /// The resource whose fault causes another fault.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -77,37 +91,56 @@ impl SourceObservation {
 
     /// Enforces the size limits and replaces control characters.
     #[must_use]
-    pub fn sanitized(mut self) -> Self {
+    pub fn sanitized(self) -> Self {
+        self.sanitized_for(FAULT_RULES)
+    }
+
+    /// Like [`Self::sanitized`], with the limits of this rules version.
+    #[must_use]
+    pub fn sanitized_for(mut self, rules: u32) -> Self {
         self.note = sanitize(&self.note);
         self.metrics = self.metrics.sanitized();
-        if self.faults.len() > MAX_FAULTS {
-            self.faults.sort_by_key(Fault::is_not_monitored);
-            self.faults.truncate(MAX_FAULTS);
-        }
-        for error in &mut self.faults {
-            error.reason = sanitize(&error.reason);
-            error.steps.truncate(MAX_STEPS);
-            error.steps.sort_by_key(|step| step.after);
-            if error.name.len() > MAX_NAME {
-                error.name = error.name.chars().take(MAX_NAME / 4).collect();
-            }
-        }
+        self.truncate(if rules >= FAULT_RULES { MAX_FAULTS } else { LEGACY_MAX_FAULTS });
+        self.faults.iter_mut().for_each(Fault::sanitize);
         self
+    }
+
+    fn truncate(&mut self, limit: usize) {
+        if self.faults.len() > limit {
+            self.faults.sort_by_key(|fault| (fault.is_not_monitored(), fault.ending().is_some()));
+            self.faults.truncate(limit);
+        }
     }
 }
 
 impl Fault {
     /// The name of the fault by which a source shows maintenance that a person has announced.
     pub const ANNOUNCED: &str = "maintenance";
+    /// The name of the fault for an invalid annotation or container label.
+    pub const ANNOTATIONS: &str = "annotations";
     /// The name of the fault by which a source shows that a network device is unreachable, or that a port has no link.
     /// Their other faults, such as a full disk, do not cut off the resources that depend on them.
     pub const DOWN: &str = "down";
+    /// The name of the fault of a check that fails as a whole, whether it was refused, timed out or got a wrong response.
+    pub const CHECK: &str = "check";
 
     /// Creates a fault without steps, which has no effect until steps are added.
     #[must_use]
     pub fn new(name: &str, reason: impl Into<String>) -> Self {
         let (steps, lasted, because) = (Vec::new(), Millis(0), None);
-        Self { name: name.into(), reason: reason.into(), steps, lasted, because }
+        Self { name: name.into(), reason: reason.into(), steps, lasted, because, detail: None }
+    }
+
+    pub(crate) fn sanitize(&mut self) {
+        self.reason = sanitize(&self.reason);
+        self.steps.truncate(MAX_STEPS);
+        self.steps.sort_by_key(|step| step.after);
+        if self.name.len() > MAX_NAME {
+            self.name = self.name.chars().take(MAX_NAME / 4).collect();
+        }
+        if let Some(detail) = &mut self.detail {
+            detail.sanitize();
+        }
     }
 
     /// Adds a step: the resource has `status` once the fault has lasted for `after`.
@@ -146,6 +179,7 @@ impl Fault {
     pub fn same_as(&self, other: &Self) -> bool {
         let cause = |error: &Self| error.because.as_ref().map(|cause| cause.resource.clone());
         (&self.name, &self.reason, &self.steps) == (&other.name, &other.reason, &other.steps)
+            && self.has_details_of(other)
             && cause(self) == cause(other)
     }
 }

@@ -227,6 +227,9 @@ pub struct ResourceState {
     pub diagnosis: Option<Arc<Diagnosis>>,
     /// The state of the job behind a push check, once there is any.
     pub job: Option<Box<crate::heartbeat::Job>>,
+    /// The open faults and the latest endings, while there are any; see [`Resource::faults`].
+    #[serde(default)]
+    pub faults: Option<Box<crate::health::TrackedFaults>>,
 }
 
 schema_evolution::marked!(ResourceState, "ResourceState");
@@ -251,6 +254,7 @@ impl Resource {
             missed: None,
             diagnosis: None,
             job: None,
+            faults: None,
         };
         let identity = Identity { owner: Owner::Api, incarnation, generation, config_version: 0 };
         Self { spec, identity, state }
@@ -274,7 +278,7 @@ impl Resource {
         let health = &self.state.health;
         self.status() == HealthStatus::Unknown
             && self.spec.check.ttl().is_some()
-            && !health.is_overdue()
+            && !self.is_overdue()
             && health.last_result().is_none()
     }
 

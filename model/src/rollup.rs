@@ -152,7 +152,7 @@ mod tests {
         spec.check = CheckSpec::new("push", &serde_json::json!({}), RunsOn::Reported(Millis(1)));
         let mut job = Resource::detached(spec.into());
         if let Some(input) = input {
-            job.state.health.observe(&job.spec.policy, ShardTime(0), &input);
+            job.observe(ShardTime(0), crate::WallTime(0), &input);
         }
         job
     }

@@ -3,6 +3,9 @@
 //! An extensible value is encoded as a block: its length, then its fields. An older version skips the fields that it
 //! does not know; a newer one reads zero bytes for missing fields.
 //!
+//! A new type is a block from the start: see `extensible!`. A type that was released without one gets it through
+//! `marked!`, and may keep its released bytes for as long as its new fields are empty. CONTRIBUTING.md has the steps.
+//!
 //! Invariant: a new field is added last, and its zero value (`None`, `false`, 0, empty, an enum's first variant) must
 //! mean the behaviour from before the field existed.
 
@@ -141,6 +144,12 @@ pub(crate) trait Legacy: Sized {
 
     /// Converts a legacy value, or returns `None` if it is invalid.
     fn from_legacy(first: Self::First, rest: Self::Rest) -> Option<Self>;
+
+    /// Returns true if the value is written in the legacy encoding, which older nodes can read. Its new fields must then
+    /// be skipped.
+    fn fits_legacy(&self) -> bool {
+        false
+    }
 }
 
 /// Implemented by [`marked`] for such a type.
@@ -215,7 +224,8 @@ macro_rules! marked {
                     &self,
                     serializer: S,
                 ) -> Result<S::Ok, S::Error> {
-                    if serializer.is_human_readable() {
+                    let fits_legacy = $crate::schema_evolution::Legacy::fits_legacy(self);
+                    if serializer.is_human_readable() || fits_legacy {
                         return <$type>::serialize(self, serializer);
                     }
                     $crate::schema_evolution::serialize_marked::<Self, S>(
@@ -239,6 +249,38 @@ macro_rules! marked {
     };
 }
 pub(crate) use marked;
+
+/// Implements serde for a type with `#[serde(remote = "Self")]`: a block in binary formats, so that it can gain fields
+/// wherever it is nested.
+macro_rules! extensible {
+    ($type:ident, $name:literal) => {
+        const _: () = {
+            #[derive(serde::Deserialize)]
+            struct Fields(#[serde(with = $name)] $type);
+
+            #[derive(serde::Serialize)]
+            struct Borrowed<'a>(#[serde(with = $name)] &'a $type);
+
+            impl serde::Serialize for $type {
+                fn serialize<S: serde::Serializer>(
+                    &self,
+                    serializer: S,
+                ) -> Result<S::Ok, S::Error> {
+                    $crate::schema_evolution::serialize(&Borrowed(self), serializer)
+                }
+            }
+
+            impl<'de> serde::Deserialize<'de> for $type {
+                fn deserialize<D: serde::Deserializer<'de>>(
+                    deserializer: D,
+                ) -> Result<Self, D::Error> {
+                    $crate::schema_evolution::deserialize(deserializer).map(|Fields(value)| value)
+                }
+            }
+        };
+    };
+}
+pub(crate) use extensible;
 
 #[cfg(test)]
 mod tests {

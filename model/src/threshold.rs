@@ -137,6 +137,11 @@ impl ThresholdState {
             .filter_map(move |(level, since)| Some((level, since?.plus(hold))))
     }
 
+    /// Returns true if a level is active, but the last observation had no value.
+    pub(crate) fn is_unmeasured(&self) -> bool {
+        self.level.is_some() && self.warning_since.is_none()
+    }
+
     /// Resets the hold times of pending levels, because the value is no longer known.
     pub fn mark_stale(&mut self) {
         (self.warning_since, self.critical_since) = (None, None);

@@ -7,6 +7,7 @@ limits:
   latency_ms: 500
 resources:
   - kind: server
+    serves_metrics: true
     discover: coredns_build_info
     name: "CoreDNS {{ $labels.instance }}"
     metrics:
@@ -25,6 +26,8 @@ resources:
         critical: "> 0"
         for: 3m
         optional: true
+        if_present: true
+        latest: irate(coredns_forward_healthcheck_broken_total[3m])
         reason: no upstream server of a forwarded zone responds
         remedy: Query the servers of the Corefile's `forward` lines from this host, and check the firewall.
       - name: overloaded
@@ -32,6 +35,9 @@ resources:
         warning: "> 0"
         for: 5m
         optional: true
+        if_present: true
+        latest: irate(coredns_forward_max_concurrent_rejects_total[3m])
+        explained_by: [upstreams-down]
         reason: queries are rejected because `forward` has reached max_concurrent
         remedy: Look for a slow upstream or a client that floods the server, or raise max_concurrent.
       # NXDOMAIN is no error: search domains cause many. A few errors are a large share of a quiet zone's responses.
@@ -42,6 +48,10 @@ resources:
         critical: "> $errors_critical_percent"
         for: 3m
         optional: true
+        latest: &latest-errors >-
+          100 * sum by (job, instance, zone) (irate(coredns_dns_responses_total{rcode="SERVFAIL"}[3m]))
+          / sum by (job, instance, zone) (irate(coredns_dns_responses_total[3m]))
+        explained_by: [upstreams-down]
         reason: '{{ $value | printf "%.0f" }}% of the responses for the zone "{{ $labels.zone }}" are SERVFAIL'
         remedy: Enable the plugins `errors` and `log` to see which names fail, and query the upstream for them.
       # Waits longer than `outage`, so that a sudden failure pages once, as CRITICAL.
@@ -50,12 +60,15 @@ resources:
         warning: "> $errors_percent"
         for: 5m
         optional: true
+        latest: *latest-errors
+        explained_by: [upstreams-down, outage]
         reason: '{{ $value | printf "%.0f" }}% of the responses for the zone "{{ $labels.zone }}" are SERVFAIL'
         remedy: Enable the plugins `errors` and `log` to see which names fail, and query the upstream for them.
       - name: reload-failed
         expr: increase(coredns_reload_failed_total[15m])
         warning: "> 0"
         optional: true
+        if_present: true
         reason: a changed Corefile was rejected in the last 15 minutes
         remedy: Fix the error that the log names. CoreDNS still runs the old file, but cannot start with the new one.
       - name: panics
@@ -68,6 +81,7 @@ resources:
         warning: "> $latency_ms"
         for: 10m
         optional: true
+        explained_by: [upstreams-down]
         reason: 'responses take {{ $value | printf "%.0f" }} ms on average'
         remedy: Check the upstream servers and the CPU limit, and enable the plugin `cache`.
 dashboard:

@@ -32,6 +32,7 @@ resources:
         expr: max by (job, server_id) (etcd_debugging_server_alarms{alarm_type="CORRUPT"})
         critical: "> 0"
         optional: true
+        if_present: true
         reason: "the data of member {{ $labels.server_id }} is corrupt"
         remedy: Replace the member or restore a snapshot, then run `etcdctl alarm disarm`.
       # The alarm outlasts the shortage of space.
@@ -39,6 +40,7 @@ resources:
         expr: max by (job) (etcd_debugging_server_alarms{alarm_type="NOSPACE"})
         critical: "> 0"
         optional: true
+        if_present: true
         reason: writes are rejected because the database reached its quota
         remedy: Run `etcdctl compact REVISION`, `etcdctl defrag --cluster`, and then `etcdctl alarm disarm`.
       - name: quota
@@ -46,6 +48,8 @@ resources:
         warning: "> $quota_percent"
         critical: "> $quota_critical_percent"
         for: 2m
+        subject: [instance]
+        explained_by: [no-space]
         reason: 'the database of {{ $labels.instance }} uses {{ $value | printf "%.0f" }}% of its quota'
         remedy: Compact and defragment it, or raise --quota-backend-bytes. Then check `etcdctl alarm list`.
       # A member that restarts or reconnects counts a change that the others do not see.
@@ -53,10 +57,12 @@ resources:
         expr: round(min by (job) (increase(etcd_server_leader_changes_seen_total[10m])))
         warning: "> $leader_changes"
         for: 1m
+        explained_by: [quorum]
         reason: "the leader has changed {{ $value }} times in 10 minutes"
         remedy: Look for slow disks, a shortage of CPU and packet loss, or raise --election-timeout.
   - kind: member
     type: DATABASE
+    serves_metrics: true
     discover: etcd_server_has_leader
     name: "etcd {{ $labels.instance }}"
     depends_on: [cluster]

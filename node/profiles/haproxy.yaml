@@ -10,6 +10,7 @@ limits:
 resources:
   - kind: server
     type: LOAD_BALANCER
+    serves_metrics: true
     discover: haproxy_process_max_connections
     name: "HAProxy {{ $labels.instance }}"
     metrics:
@@ -28,6 +29,9 @@ resources:
         critical: ">= 100"
         for: 2m
         optional: true
+        subject: [proxy]
+        input: haproxy_frontend_current_sessions
+        transient: ".*"
         reason: 'frontend {{ $labels.proxy }} uses {{ $value | printf "%.0f" }}% of its maxconn'
         remedy: Raise its maxconn or shorten the client timeouts, because new clients wait at the limit.
   - kind: backend
@@ -52,6 +56,10 @@ resources:
           or 0 * haproxy_backend_status{state="DOWN"}
         critical: "== 1"
         for: 30s
+        subject: []
+        latest: >-
+          haproxy_backend_status{state="DOWN"} and on (job, instance, proxy)
+          (haproxy_server_status{state="DOWN"} == 1 or irate(haproxy_backend_connection_errors_total[3m]) > 0)
         reason: no server is available
         remedy: Start the servers, or end their maintenance. HAProxy's log says why each health check failed.
       # Long enough for a restart during a rolling deployment.
@@ -60,6 +68,12 @@ resources:
         warning: "== 1"
         for: 2m
         optional: true
+        subject: [server]
+        input: haproxy_server_status{state="DOWN"}
+        # A backend may have no servers, and discovery adds and removes them.
+        if_present: true
+        transient: ".*"
+        explained_by: [backend-down]
         reason: "server {{ $labels.server }} is down"
         remedy: HAProxy's log says why its health check failed. For planned work, set its state to maint.
       # A few errors are a large share of a quiet backend's responses.
@@ -70,6 +84,13 @@ resources:
         critical: "> $errors_critical_percent"
         for: 2m
         optional: true
+        # A TCP backend has no responses.
+        if_present: true
+        subject: []
+        latest: &latest-errors >-
+          100 * irate(haproxy_backend_http_responses_total{code="5xx"}[3m])
+          / ignoring (code) irate(haproxy_backend_http_requests_total[3m])
+        explained_by: [backend-down]
         reason: '{{ $value | printf "%.0f" }}% of the responses are 5xx'
         remedy: Read the servers' logs. For 502, 503 and 504, read the termination state in HAProxy's log.
       # Waits longer than `outage`, so that a sudden failure pages once, as CRITICAL.
@@ -78,12 +99,17 @@ resources:
         warning: "> $errors_percent"
         for: 5m
         optional: true
+        if_present: true
+        subject: []
+        latest: *latest-errors
+        explained_by: [backend-down, outage]
         reason: '{{ $value | printf "%.0f" }}% of the responses are 5xx'
         remedy: Read the servers' logs. For 502, 503 and 504, read the termination state in HAProxy's log.
       - name: queue
         expr: haproxy_backend_current_queue
         warning: "> $queued_requests"
         for: 3m
+        explained_by: [backend-down]
         reason: "{{ $value }} requests wait for a free server"
         remedy: Find out why the servers are slow, add servers, or raise their maxconn.
 dashboard:

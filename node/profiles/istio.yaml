@@ -25,6 +25,7 @@ resources:
         critical: "< $certificate_critical_days"
         for: 5m
         optional: true
+        input: citadel_server_root_cert_expiry_timestamp
         reason: >-
           the mesh's CA certificate
           {{ if gt $value 0.0 }}expires in {{ $value | printf "%.0f" }} days{{ else }}has expired{{ end }}
@@ -34,6 +35,7 @@ resources:
         warning: "> 0"
         for: 5m
         optional: true
+        if_present: true
         reason: proxies have rejected their configuration in the last 15 minutes
         remedy: Run `istioctl proxy-status` and `istioctl analyze -A`, and review the latest EnvoyFilter.
   # Services, not workloads: if no pod is ready, the callers still report the service, but the workload is "unknown".
@@ -77,6 +79,12 @@ resources:
         critical: "> $errors_percent"
         for: 2m
         optional: true
+        subject: []
+        latest: >-
+          100 * sum by (job, destination_service_namespace, destination_service_name, reporter)
+          (irate(istio_requests_total{response_flags=~".*UH.*"}[3m]))
+          / sum by (job, destination_service_namespace, destination_service_name, reporter)
+          (irate(istio_requests_total[3m]))
         reason: '{{ $value | printf "%.0f" }}% of the requests find no healthy endpoint'
         remedy: Check that its pods are ready, and that they match the subsets of its DestinationRule.
       # A few errors are a large share of a quiet service's requests. Status 0 means that the caller gave up: some
@@ -91,6 +99,14 @@ resources:
         critical: "> $errors_critical_percent"
         for: 2m
         optional: true
+        subject: []
+        latest: >-
+          100 * sum by (job, destination_service_namespace, destination_service_name, reporter)
+          (irate(istio_requests_total{response_code=~"5..|0"}[3m])
+          or irate(istio_requests_total{grpc_response_status=~"2|4|12|13|14|15"}[3m]))
+          / sum by (job, destination_service_namespace, destination_service_name, reporter)
+          (irate(istio_requests_total[3m]))
+        explained_by: [no-endpoints]
         reason: '{{ $value | printf "%.0f" }}% of the requests fail'
         remedy: Check its latest deployment, its logs and its traces. A response flag points to the mesh or network.
       # Waits longer than `outage`, so that a sudden failure pages once, as CRITICAL.
@@ -104,6 +120,14 @@ resources:
         warning: "> $errors_percent"
         for: 5m
         optional: true
+        subject: []
+        latest: >-
+          100 * sum by (job, destination_service_namespace, destination_service_name, reporter)
+          (irate(istio_requests_total{response_code=~"5.."}[3m])
+          or irate(istio_requests_total{grpc_response_status=~"2|4|12|13|14|15"}[3m]))
+          / sum by (job, destination_service_namespace, destination_service_name, reporter)
+          (irate(istio_requests_total[3m]))
+        explained_by: [no-endpoints, outage]
         reason: '{{ $value | printf "%.0f" }}% of the requests fail'
         remedy: Check its latest deployment, its logs and its traces. A response flag points to the mesh or network.
       # The duration of a WebSocket or gRPC stream is no latency. The percentile needs 20 requests.
@@ -116,6 +140,7 @@ resources:
         warning: "> $latency_ms"
         for: 10m
         optional: true
+        subject: []
         reason: '5% of the requests take more than {{ $value | printf "%.0f" }} ms'
         remedy: Find the slow step in its traces, and check whether its pods reach their CPU limit.
 dashboard:

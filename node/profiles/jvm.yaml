@@ -8,6 +8,7 @@ limits:
   files_percent: 90
 resources:
   - kind: process
+    serves_metrics: true
     discover: &threads jvm_threads_current or jvm_threads_live_threads
     name: "JVM {{ $labels.instance }}"
     labels: [application]
@@ -29,6 +30,8 @@ resources:
         critical: "> 0"
         for: 1m
         optional: true
+        subject: []
+        input: jvm_threads_deadlocked or jvm_threads_deadlocked_threads
         reason: "{{ $value }} threads are deadlocked"
         remedy: Save the output of `jcmd PID Thread.print`, which shows their locks, and restart the process.
       - name: heap
@@ -36,12 +39,17 @@ resources:
         warning: "> $heap_percent"
         for: 5m
         optional: true
+        subject: []
+        input: jvm_memory_pool_collection_used_bytes or jvm_gc_live_data_size_bytes
         reason: 'the old generation of the heap is {{ $value | printf "%.0f" }}% full after garbage collection'
         remedy: Look for a leak with `jcmd PID GC.class_histogram`, or raise -Xmx.
       - name: gc
         metric: gc_percent
         warning: "> $gc_percent"
         for: 5m
+        latest: >-
+          100 * sum by (job, instance) (irate(jvm_gc_collection_seconds_sum{gc!~".*Cycles|ZGC"}[3m])
+          or irate(jvm_gc_pause_seconds_sum[3m]))
         reason: 'garbage collection pauses the application for {{ $value | printf "%.0f" }}% of the time'
         remedy: Raise -Xmx or its CPU limit. Run it with -Xlog:gc to see the cause of each pause.
       # Windows has no such limit.
@@ -50,6 +58,8 @@ resources:
         warning: "> $files_percent"
         for: 2m
         optional: true
+        subject: []
+        input: process_open_fds or process_files_open_files
         reason: '{{ $value | printf "%.0f" }}% of its file descriptors are in use'
         remedy: Look for leaked files and sockets in /proc/PID/fd, or raise LimitNOFILE.
 dashboard:

@@ -1,4 +1,4 @@
-# The cluster and its nodes come from the JMX exporter, and consumer groups from kafka_exporter.
+# Nodes come from the JMX exporter, consumer groups from kafka_exporter, and the cluster from either.
 name: kafka
 title: Kafka
 match:
@@ -12,15 +12,18 @@ limits:
   lag_seconds: 600
 resources:
   # A broker's fault shows in the metrics of the other nodes, so it alerts here, once. The rules are optional because
-  # a job may have only brokers or only controllers.
+  # a job may have only brokers, only controllers or only kafka_exporter.
   - kind: cluster
     by: [job]
-    discover: &nodes >-
+    discover: >-
       kafka_server_replicamanager_underreplicatedpartitions or kafka_controller_kafkacontroller_activecontrollercount
+      or kafka_brokers
     name: "Kafka cluster {{ $labels.job }}"
     metrics:
       messages_per_sec: sum by (job) (rate(kafka_server_brokertopicmetrics_messagesin_total{topic=""}[3m]))
-      under_replicated_partitions: sum by (job) (kafka_server_replicamanager_underreplicatedpartitions)
+      under_replicated_partitions: >-
+        sum by (job) (kafka_server_replicamanager_underreplicatedpartitions)
+        or sum by (job) (max by (job, topic, partition) (kafka_topic_partition_under_replicated_partition))
     rules:
       # An idle KRaft leader still commits a record twice a second. Unlike a count of active controllers, this works
       # if the job has only some of them.
@@ -29,21 +32,28 @@ resources:
         critical: "> $metadata_age_seconds"
         for: 30s
         optional: true
+        input: kafka_controller_kafkacontroller_lastappliedrecordlagms
         reason: "the controller quorum has committed nothing for {{ $value | humanizeDuration }}"
         remedy: Start a majority of the controllers, and check the network between their controller listeners.
       - name: log-directory
         expr: kafka_log_logmanager_offlinelogdirectorycount
         critical: "> 0"
         optional: true
+        subject: [instance]
+        input: kafka_log_logmanager_offlinelogdirectorycount
         reason: "a log directory of {{ $labels.instance }} is offline"
         remedy: Search its log for KafkaStorageException. Free or replace the disk, and restart the broker.
       - name: offline-partitions
         expr: >-
           kafka_controller_kafkacontroller_offlinepartitionscount
           * kafka_controller_kafkacontroller_activecontrollercount
+          or on (job) sum by (job) (max by (job, topic, partition) (kafka_topic_partition_leader < bool 0))
         critical: "> 0"
         for: 1m
         optional: true
+        subject: []
+        input: group by (job) (kafka_controller_kafkacontroller_offlinepartitionscount or kafka_topic_partition_leader)
+        explained_by: [quorum, log-directory]
         reason: "partitions without a leader: {{ $value }}"
         remedy: Run `kafka-topics.sh --describe --unavailable-partitions`, and start the brokers with their replicas.
       - name: min-isr
@@ -51,6 +61,8 @@ resources:
         critical: "> 0"
         for: 1m
         optional: true
+        input: kafka_server_replicamanager_underminisrpartitioncount
+        explained_by: [quorum, log-directory, offline-partitions]
         reason: "partitions below min.insync.replicas, which reject writes with acks=all: {{ $value }}"
         remedy: Run `kafka-topics.sh --describe --under-min-isr-partitions`, and check the brokers missing from Isr.
       # A decommissioned broker stays fenced, but has no replicas.
@@ -61,6 +73,9 @@ resources:
         critical: "> 0"
         for: 5m
         optional: true
+        subject: []
+        input: kafka_controller_kafkacontroller_fencedbrokercount
+        explained_by: [quorum, log-directory, offline-partitions, min-isr]
         reason: "brokers that are down or cut off from the controller: {{ $value }}"
         remedy: Run `kafka-topics.sh --describe --under-replicated-partitions`, and start the brokers missing from Isr.
       - name: under-replicated
@@ -68,10 +83,16 @@ resources:
         warning: "> 0"
         for: 10m
         optional: true
+        input: >-
+          group by (job) (kafka_server_replicamanager_underreplicatedpartitions
+          or kafka_topic_partition_under_replicated_partition)
+        explained_by: [quorum, log-directory, offline-partitions, min-isr, broker-down]
         reason: "under-replicated partitions: {{ $value }}"
         remedy: Run `kafka-topics.sh --describe --under-replicated-partitions`. Check the followers' disks and network.
   - kind: node
-    discover: *nodes
+    serves_metrics: true
+    discover: >-
+      kafka_server_replicamanager_underreplicatedpartitions or kafka_controller_kafkacontroller_activecontrollercount
     name: "Kafka {{ $labels.instance }}"
     depends_on: [cluster]
     metrics:
@@ -85,6 +106,8 @@ resources:
         warning: "!= 3"
         for: 15m
         optional: true
+        input: kafka_server_kafkaserver_brokerstate
+        if_present: true
         reason: the broker is still {{ if lt $value 3.0 }}starting{{ else }}shutting down{{ end }}
         remedy: See in its log whether it recovers log segments or waits for the controller.
       - name: metadata-behind
@@ -92,6 +115,8 @@ resources:
         warning: "> $metadata_age_seconds"
         for: 10m
         optional: true
+        input: kafka_controller_kafkacontroller_lastappliedrecordlagms
+        if_present: true
         reason: "this controller's metadata is {{ $value | humanizeDuration }} old"
         remedy: Run `kafka-metadata-quorum.sh describe --replication`, and check its network and clock.
   - kind: group
@@ -108,6 +133,8 @@ resources:
         expr: kafka_consumergroup_lag * (changes(kafka_consumergroup_current_offset[5m]) == bool 0)
         warning: "> $stalled_messages"
         for: 10m
+        subject: [topic]
+        transient: ".*"
         reason: >-
           it commits no offsets for {{ $labels.topic }}-{{ $labels.partition }},
           where {{ $value | printf "%.0f" }} messages wait
@@ -118,6 +145,7 @@ resources:
         warning: "> $lag_seconds"
         for: 15m
         optional: true
+        subject: [topic]
         reason: "its backlog in {{ $labels.topic }} takes {{ $value | humanizeDuration }} to consume"
         remedy: Add consumers, up to the number of partitions, or find out what slows them down.
 dashboard:

@@ -28,6 +28,8 @@ resources:
         warning: "< $certificate_hours"
         critical: "< $certificate_critical_hours"
         for: 5m
+        subject: [instance]
+        transient: ".*"
         reason: >-
           the certificate of the proxy {{ or $labels.pod $labels.instance }}
           {{ if gt $value 0.0 }}expires in {{ $value | printf "%.1f" }} hours{{ else }}has expired{{ end }}
@@ -75,6 +77,14 @@ resources:
         critical: "> $errors_critical_percent"
         for: 2m
         optional: true
+        # A proxy has no series while it is idle.
+        if_present: true
+        latest: &latest-errors >-
+          100 * sum by (job, namespace, deployment, statefulset, daemonset)
+          (irate(response_total{direction="inbound", route_name!="probe", target_addr!~".*:4191",
+          classification="failure"}[3m]))
+          / sum by (job, namespace, deployment, statefulset, daemonset)
+          (irate(response_total{direction="inbound", route_name!="probe", target_addr!~".*:4191"}[3m]))
         reason: '{{ $value | printf "%.0f" }}% of the requests fail'
         remedy: Check its latest deployment and its logs, or watch the requests with `linkerd viz tap`.
       # Waits longer than `outage`, so that a sudden failure pages once, as CRITICAL.
@@ -83,6 +93,9 @@ resources:
         warning: "> $errors_percent"
         for: 5m
         optional: true
+        if_present: true
+        latest: *latest-errors
+        explained_by: [outage]
         reason: '{{ $value | printf "%.0f" }}% of the requests fail'
         remedy: Check its latest deployment and its logs, or watch the requests with `linkerd viz tap`.
       # A service without ready pods receives nothing, so only its callers see the failure.
@@ -91,6 +104,10 @@ resources:
         warning: "> $undelivered_per_sec"
         for: 5m
         optional: true
+        if_present: true
+        subject: []
+        latest: >-
+          sum by (job, namespace, deployment, statefulset, daemonset, error) (irate(outbound_http_errors_total[3m]))
         reason: 'its proxies cannot deliver {{ $value | printf "%.1f" }} requests per second ({{ $labels.error }})'
         remedy: Find the destination in the log of the linkerd-proxy container, and check that it has ready pods.
       # The percentile needs 20 requests.
@@ -103,6 +120,7 @@ resources:
         warning: "> $latency_ms"
         for: 10m
         optional: true
+        if_present: true
         reason: '5% of the requests take more than {{ $value | printf "%.0f" }} ms'
         remedy: Find the slow step in its traces, and check whether its pods reach their CPU limit.
 dashboard:

@@ -36,6 +36,9 @@ resources:
         expr: sum by (job, rs_nm, member_idx) (1 - mongodb_rs_members_health)
         critical: "> 0"
         for: 1m
+        subject: [member_idx]
+        transient: ".*"
+        explained_by: [no-primary]
         reason: "the member {{ $labels.member_idx }} is unreachable"
         remedy: Start it, or read its lastHeartbeatMessage in `rs.status()`.
       - name: member-stuck
@@ -44,6 +47,9 @@ resources:
         warning: "> 0"
         for: 10m
         optional: true
+        subject: [member_idx]
+        input: mongodb_rs_members_state
+        transient: ".*"
         reason: "the member {{ $labels.member_idx }} stays in the state {{ $labels.member_state }}"
         remedy: Read its log. If it has fallen behind the start of the oplog, it needs a new initial sync.
       - name: lag
@@ -51,6 +57,9 @@ resources:
         warning: "> $lag_seconds"
         for: 5m
         optional: true
+        subject: [member_idx]
+        input: mongodb_rs_members_state
+        transient: ".*"
         reason: "the secondary {{ $labels.member_idx }} is {{ $value | humanizeDuration }} behind the primary"
         remedy: Check its disk and network, and look for a lock, such as a backup's fsyncLock, in `db.currentOp()`.
   - kind: server
@@ -72,6 +81,7 @@ resources:
         expr: mongodb_up
         critical: "== 0"
         for: 2m
+        subject: []
         reason: the exporter cannot connect to the server
         remedy: Check that the server runs and accepts connections, and the exporter's URI and password.
       - name: connections
@@ -86,6 +96,9 @@ resources:
         warning: "> $queued_operations"
         for: 5m
         optional: true
+        subject: []
+        input: mongodb_ss_globalLock_currentQueue
+        if_present: true
         reason: "{{ $value }} operations wait for a lock"
         remedy: Find the operation that holds it with `db.currentOp()`.
       - name: dirty-cache
@@ -93,6 +106,9 @@ resources:
         warning: "> $dirty_cache_percent"
         for: 10m
         optional: true
+        subject: []
+        input: mongodb_ss_wt_cache_tracked_dirty_bytes_in_the_cache
+        if_present: true
         reason: '{{ $value | printf "%.0f" }}% of the WiredTiger cache is dirty, which throttles operations'
         remedy: Slow down bulk writes, end long transactions, or move the data to a faster disk.
 dashboard:

@@ -32,6 +32,10 @@ resources:
         critical: "> $dropped_percent"
         for: 1m
         optional: true
+        latest: >-
+          100 * (idelta(nginx_connections_accepted[3m]) - idelta(nginx_connections_handled[3m]) > 1)
+          / idelta(nginx_connections_accepted[3m])
+        explained_by: [down]
         reason: 'nginx ran out of connections, and dropped {{ $value | printf "%.0f" }}% of the new ones in 10 minutes'
         remedy: Raise worker_connections and worker_rlimit_nofile, and look for a slow upstream that keeps them open.
       # A header usually arrives in one packet, so even on a busy server few of the connections are in this state.

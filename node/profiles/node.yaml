@@ -29,10 +29,14 @@ resources:
         or node_memory_MemFree_bytes + node_memory_Buffers_bytes + node_memory_Cached_bytes)
         / node_memory_MemTotal_bytes
       # Local disks only: a full share would alert once for each client. Read-only images are always full.
+      # A container's bind mount would report its host's disk again, as a new fault.
       disk_usage_percent: >-
         100 - 100 * node_filesystem_avail_bytes{fstype=~"ext[234]|xfs|btrfs|bcachefs|zfs|f2fs|vfat"}
         / node_filesystem_size_bytes
         unless node_filesystem_readonly{mountpoint=~"/usr|/media/.*"} == 1
+        unless (node_filesystem_size_bytes{mountpoint=~".*/(kubelet|docker|containerd|containers)/.*"}
+        and on (job, instance, device)
+        node_filesystem_size_bytes{mountpoint!~".*/(kubelet|docker|containerd|containers)/.*"})
       network_io_bytes_per_sec: >-
         sum by (job, instance) (rate(node_network_receive_bytes_total{device=~"(eth|en|em|ib|wl)[^.]*"}[3m])
         + rate(node_network_transmit_bytes_total{device=~"(eth|en|em|ib|wl)[^.]*"}[3m]))
@@ -45,6 +49,9 @@ resources:
         critical: "== 1"
         for: 1m
         optional: true
+        subject: [device]
+        input: node_filesystem_readonly
+        transient: /dev/(loop|nbd|rbd).*
         reason: "{{ $labels.mountpoint }} is read-only"
         remedy: Look for disk errors in `dmesg`, and check the file system before you remount it.
       # Other errors mostly mean that the exporter's user may not enter the directory.
@@ -53,6 +60,10 @@ resources:
         warning: "== 1"
         for: 5m
         optional: true
+        subject: [mountpoint]
+        input: node_filesystem_device_error
+        transient: &temporary >-
+          .*/(kubelet|docker|containerd|containers|lxc|lxd|incus|csi|snap|[.]zfs)/.*|.*/subvol-.*|(/run)?/media/.*
         reason: "{{ $labels.mountpoint }} cannot be read: {{ $labels.device_error }}"
         remedy: Check its disk or file server, then mount it again.
       - name: raid
@@ -60,6 +71,9 @@ resources:
         critical: "> 0"
         for: 1m
         optional: true
+        subject: [device]
+        input: node_md_disks{state="active"}
+        if_present: true
         reason: "RAID array {{ $labels.device }} is missing {{ $value }} of its disks"
         remedy: Read /proc/mdstat, and replace the failed disk unless the array is already rebuilding.
       - name: zfs
@@ -67,6 +81,9 @@ resources:
         critical: "== 1"
         for: 1m
         optional: true
+        subject: [zpool]
+        input: node_zfs_zpool_state
+        if_present: true
         reason: "ZFS pool {{ $labels.zpool }} is {{ $labels.state }}"
         remedy: Find the failed device with `zpool status -x`.
       - name: disk
@@ -74,14 +91,23 @@ resources:
         warning: "> $disk_percent"
         critical: "> $disk_critical_percent"
         for: 1m
+        subject: [mountpoint]
+        transient: *temporary
         reason: '{{ $labels.mountpoint }} is {{ $value | printf "%.0f" }}% full'
         remedy: Find large directories with `du -xh -d 2`, and deleted open files with `lsof +L1`, or add space.
       - name: inodes
-        expr: 100 - 100 * node_filesystem_files_free{fstype=~"ext[234]|xfs|f2fs"} / node_filesystem_files
+        expr: >-
+          100 - 100 * node_filesystem_files_free{fstype=~"ext[234]|xfs|f2fs"} / node_filesystem_files
+          unless (node_filesystem_size_bytes{mountpoint=~".*/(kubelet|docker|containerd|containers)/.*"}
+          and on (job, instance, device)
+          node_filesystem_size_bytes{mountpoint!~".*/(kubelet|docker|containerd|containers)/.*"})
         warning: "> $disk_percent"
         critical: "> $disk_critical_percent"
         for: 1m
         optional: true
+        subject: [mountpoint]
+        input: node_filesystem_files_free
+        transient: *temporary
         reason: '{{ $labels.mountpoint }} has used {{ $value | printf "%.0f" }}% of its inodes'
         remedy: Find directories with many files with `du -x --inodes -d 3`, and delete those that you do not need.
       - name: memory
@@ -106,6 +132,9 @@ resources:
         warning: "== 0"
         for: 2m
         optional: true
+        subject: [device]
+        input: node_network_carrier
+        transient: ".*"
         reason: "{{ $labels.device }} has lost its link"
         remedy: Check the cable and the switch port, or set the interface down if it is no longer used.
       - name: conntrack
@@ -113,6 +142,8 @@ resources:
         warning: "> $conntrack_percent"
         for: 2m
         optional: true
+        input: node_nf_conntrack_entries
+        if_present: true
         reason: 'the conntrack table is {{ $value | printf "%.0f" }}% full'
         remedy: Raise net.netfilter.nf_conntrack_max, because a full table drops new connections.
       - name: unit-failed
@@ -120,6 +151,10 @@ resources:
         warning: "== 1"
         for: 5m
         optional: true
+        subject: [name]
+        input: node_systemd_unit_state{state="failed"}
+        # systemd unloads a unit after `reset-failed`.
+        transient: ".*"
         reason: "{{ $labels.name }} has failed"
         remedy: Read its log with `journalctl -u`, then restart it or run `systemctl reset-failed`.
       - name: io-stall
@@ -127,6 +162,7 @@ resources:
         warning: "> $io_stall_percent"
         for: 10m
         optional: true
+        input: node_pressure_io_stalled_seconds_total
         reason: 'all tasks wait for I/O {{ $value | printf "%.0f" }}% of the time'
         remedy: Find the slow disk with `iostat -x 1`, and the busy process with `iotop`.
       - name: cpu
@@ -141,6 +177,7 @@ resources:
         warning: "> $clock_offset_seconds"
         for: 15m
         optional: true
+        input: node_time_seconds
         reason: 'the clock is {{ $value | printf "%.0f" }} s off that of the machine that scrapes it'
         remedy: Check the time synchronisation of both with `timedatectl`.
 dashboard:

@@ -48,6 +48,13 @@ resources:
         critical: "> $errors_critical_percent"
         for: 2m
         optional: true
+        subject: []
+        # A service that nobody calls has no edge.
+        if_present: true
+        latest: >-
+          label_replace(100 * sum by (server)
+          (irate(traces_service_graph_request_failed_total{connection_type="virtual_node", client!="user"}[3m]))
+          / sum by (server) (irate(traces_service_graph_request_total[3m])), "service_name", "$1", "server", "(.+)")
         reason: '{{ $value | printf "%.0f" }}% of the calls to it fail without a span from the service'
         remedy: Check that it runs, and read the error in its callers' traces.
       # A few errors are a large share of a quiet service's requests.
@@ -63,6 +70,15 @@ resources:
         critical: "> $errors_critical_percent"
         for: 2m
         optional: true
+        latest: &latest-errors >-
+          100 * sum by (service_name) (
+          irate(traces_span_metrics_calls_total{span_kind=~"SPAN_KIND_(SERVER|CONSUMER)",
+          status_code="STATUS_CODE_ERROR"}[3m])
+          or irate(traces_span_metrics_calls_total{span_kind=~"SPAN_KIND_(SERVER|CONSUMER)",
+          otel_status_code="ERROR"}[3m]))
+          / sum by (service_name)
+          (irate(traces_span_metrics_calls_total{span_kind=~"SPAN_KIND_(SERVER|CONSUMER)"}[3m]))
+        explained_by: [unreachable]
         reason: '{{ $value | printf "%.0f" }}% of the requests fail'
         remedy: Check its latest deployment, its logs and its traces.
       # Waits longer than `outage`, so that a sudden failure pages once, as CRITICAL.
@@ -71,6 +87,8 @@ resources:
         warning: "> $errors_percent"
         for: 5m
         optional: true
+        latest: *latest-errors
+        explained_by: [unreachable, outage]
         reason: '{{ $value | printf "%.0f" }}% of the requests fail'
         remedy: Check its latest deployment, its logs and its traces.
       # The percentile needs 20 requests.
@@ -86,6 +104,10 @@ resources:
         warning: "> $latency_ms"
         for: 10m
         optional: true
+        input: >-
+          group by (service_name) (traces_span_metrics_duration_milliseconds_bucket{le="+Inf"}
+          or traces_span_metrics_duration_seconds_bucket{le="+Inf"}
+          or traces_span_metrics_duration_milliseconds or traces_span_metrics_duration_seconds)
         reason: '5% of the requests take more than {{ $value | printf "%.0f" }} ms'
         remedy: Find the slow step in its traces.
 dashboard:

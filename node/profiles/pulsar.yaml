@@ -23,6 +23,8 @@ resources:
         critical: "== 0"
         for: 2m
         optional: true
+        subject: [instance]
+        input: bookie_SERVER_STATUS
         reason: "messages cannot be stored, and the bookie {{ $labels.instance }} is read-only"
         remedy: Free or extend its ledger disks, shorten the retention, or add bookies.
       # A gauge of the last minute.
@@ -31,6 +33,9 @@ resources:
         critical: "> 0"
         for: 3m
         optional: true
+        # A broker without topics has no series.
+        if_present: true
+        explained_by: [storage-read-only]
         reason: brokers fail to store messages in BookKeeper
         remedy: Check the metadata store, and that `bookkeeper shell listbookies -rw` lists enough for an ensemble.
       - name: backlog-quota
@@ -38,6 +43,8 @@ resources:
         warning: "> $quota_percent"
         for: 5m
         optional: true
+        subject: [topic]
+        if_present: true
         reason: '{{ $labels.topic }} uses {{ $value | printf "%.0f" }}% of its backlog quota'
         remedy: Drain its slowest subscription or raise the quota, at which Pulsar blocks producers or drops messages.
       - name: geo-replication
@@ -45,9 +52,12 @@ resources:
         warning: "> 0"
         for: 5m
         optional: true
+        subject: [remote_cluster]
+        if_present: true
         reason: "replication to the cluster {{ $labels.remote_cluster }} is disconnected"
         remedy: Check its service URL with `pulsar-admin clusters get`, the credentials, and its backlog quota.
   - kind: broker
+    serves_metrics: true
     discover: pulsar_active_connections or pulsar_broker_topics_count
     name: "Pulsar broker {{ $labels.instance }}"
     depends_on: [cluster]
@@ -62,6 +72,8 @@ resources:
         critical: "== 0"
         for: 5m
         optional: true
+        subject: []
+        input: pulsar_health >= 0
         reason: the broker cannot publish and read its own test message
         remedy: Run `pulsar-admin brokers healthcheck` against it, and read its log.
       # The series appear with the first connection.
@@ -70,9 +82,12 @@ resources:
         warning: "> $publish_ms"
         for: 10m
         optional: true
+        subject: []
+        if_present: true
         reason: 'publishing takes {{ $value | printf "%.0f" }} ms on average'
         remedy: Check the journal disks of the bookies, and the broker's garbage collection.
   - kind: bookie
+    serves_metrics: true
     discover: bookie_SERVER_STATUS
     name: "Bookie {{ $labels.instance }}"
     depends_on: [cluster]
@@ -84,6 +99,7 @@ resources:
         expr: bookie_SERVER_STATUS
         warning: "!= 1"
         for: 5m
+        subject: []
         reason: the bookie is {{ if eq $value 0.0 }}read-only{{ else }}not registered{{ end }}
         remedy: Check the free space of its ledger disks, and its connection to the metadata store.
   # One resource for all partitions of a topic, on whichever brokers they are.

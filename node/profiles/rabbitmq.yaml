@@ -20,12 +20,14 @@ resources:
         expr: rabbitmq_alarms_free_disk_space_watermark
         critical: "> 0"
         for: 30s
+        subject: [instance]
         reason: "a disk alarm on {{ $labels.instance }} blocks all publishers"
         remedy: Free space in its data directory until more than disk_free_limit is available, or drain long queues.
       - name: memory-alarm
         expr: rabbitmq_alarms_memory_used_watermark
         critical: "> 0"
         for: 30s
+        subject: [instance]
         reason: "a memory alarm on {{ $labels.instance }} blocks all publishers"
         remedy: Run `rabbitmq-diagnostics memory_breakdown`. Drain long queues, or raise vm_memory_high_watermark.
       # The node that misses the most peers is the isolated one.
@@ -34,9 +36,12 @@ resources:
         critical: "> 0"
         for: 3m
         optional: true
+        subject: []
+        input: rabbitmq_unreachable_cluster_peers_count
         reason: "{{ $labels.instance }} cannot reach {{ $value }} of the other nodes"
         remedy: Run `rabbitmqctl cluster_status`. Start the missing nodes, or check the network on ports 4369 and 25672.
   - kind: node
+    serves_metrics: true
     discover: rabbitmq_identity_info
     name: "RabbitMQ {{ $labels.instance }}"
     labels: [rabbitmq_node]
@@ -76,12 +81,14 @@ resources:
         expr: rabbitmq_queue_messages_ready{queue!=""} * (rabbitmq_queue_consumers == bool 0)
         warning: "> $unconsumed_messages"
         for: 5m
+        subject: []
         reason: 'the queue has no consumer, and {{ $value | printf "%.0f" }} messages wait'
         remedy: Start its consumers, or delete the queue if nothing needs it.
       - name: backlog
         metric: ready_messages
         warning: "> $backlog_messages"
         for: 10m
+        subject: []
         reason: '{{ $value | printf "%.0f" }} messages wait for delivery'
         remedy: Check that its consumers acknowledge messages. Add consumers, or raise their prefetch count.
 dashboard:

@@ -33,6 +33,7 @@ resources:
         warning: "> $disk_percent"
         critical: "> $disk_critical_percent"
         for: 1m
+        subject: [volume]
         reason: '{{ $labels.volume }} is {{ $value | printf "%.0f" }}% full'
         remedy: Delete files or extend the volume. Windows can take 15 minutes to report the new free space.
       - name: memory
@@ -47,6 +48,8 @@ resources:
         critical: "> $memory_critical_percent"
         for: 5m
         optional: true
+        input: windows_memory_committed_bytes
+        explained_by: [memory]
         reason: '{{ $value | printf "%.0f" }}% of the commit limit is in use, at which allocations fail'
         remedy: Look for a process whose commit size grows, or enlarge the page file.
       # Updaters, some parts of Windows and per-user services start automatically, and exit when they are idle. The
@@ -64,6 +67,9 @@ resources:
         warning: "== 1"
         for: 5m
         optional: true
+        subject: [name, service]
+        input: windows_service_start_mode{start_mode="auto"} == 1
+        transient: ".*"
         reason: "the automatic service {{ or $labels.name $labels.service }} is stopped"
         remedy: Read the System event log, then start it. If it stops by design, add it to `ignore_series`.
       # A few slow requests are a disk that wakes up.
@@ -75,6 +81,8 @@ resources:
         warning: "> $disk_latency_ms"
         for: 10m
         optional: true
+        subject: [volume]
+        input: windows_logical_disk_reads_total
         reason: 'requests to {{ $labels.volume }} take {{ $value | printf "%.0f" }} ms'
         remedy: Find the busy process in Resource Monitor, and check the disk and its IOPS limit.
       - name: cpu
@@ -88,6 +96,8 @@ resources:
         warning: "> $clock_offset_seconds"
         for: 15m
         optional: true
+        subject: []
+        input: windows_time_computed_time_offset_seconds
         reason: 'the clock is {{ $value | printf "%.0f" }} s off its time source'
         remedy: Check the source with `w32tm /query /status`, then run `w32tm /resync`.
       # Without this, a failed collector would turn the optional rules off unnoticed.
@@ -96,6 +106,7 @@ resources:
         warning: "== 0"
         for: 5m
         optional: true
+        subject: [collector]
         reason: "the exporter's {{ $labels.collector }} collector fails"
         remedy: Read the exporter's messages in the Application event log, or raise the scrape timeout.
 dashboard:

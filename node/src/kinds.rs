@@ -1,5 +1,8 @@
 //! The kinds of check, sink and action in this build. A new kind needs its own directory and a line here.
 
+#[cfg(test)]
+mod tests;
+
 use kit::{CheckKind, action::ActionKind, descriptions, sink::SinkKind};
 use model::{Kinds, kind::Kind};
 

@@ -325,7 +325,7 @@ async fn serve(
     let actions = Actions::start(shards, pager, &hub, analyzer, context, configured_actions);
     let probing = Probing::start(wiring::local_node(&config, &client), shards, &hub, pager);
     let (extend_probe, _operator) =
-        custom_resources::start(&config, &client, shards, history, &stores);
+        custom_resources::start(&config, &client, shards, history, pager, &stores);
     let extend_probe =
         wiring::profiles(shards, history, &configuration).start(extend_probe, &draining);
     let settings = Settings {

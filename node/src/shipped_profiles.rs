@@ -20,7 +20,49 @@ fn decode(text: &str) -> Option<Arc<Profile>> {
 
 #[cfg(test)]
 mod tests {
+    use model::Millis;
+    use serde_json::Value;
+
     use super::*;
+
+    /// The rules that report events whose effect lasts, and one whose window only supplies a name.
+    const NOT_ABOUT_A_RATE: [&str; 6] = [
+        "coredns panics",
+        "coredns reload-failed",
+        "etcd elections",
+        "istio config-rejected",
+        "mongodb no-primary",
+        "node oom-kill",
+    ];
+
+    fn longest_window(expr: &str) -> Millis {
+        let bracketed = expr.split('[').skip(1).filter_map(|rest| rest.split([']', ':']).next());
+        let ranges = bracketed.filter(|text| text.ends_with(['s', 'm', 'h', 'd']));
+        let windows = ranges.filter_map(|range| alerts::parse_duration(&range.into()).ok());
+        windows.max().unwrap_or_default()
+    }
+
+    /// A blip stays in a window after it has ended. With a `for` of two windows, it must itself last for one.
+    fn pages_for_a_blip(kind: &Value, rule: &Value) -> bool {
+        let expr = rule["metric"].as_str().map_or(&rule["expr"], |name| &kind["metrics"][name]);
+        let pending_for = alerts::parse_duration(&rule["for"]).unwrap_or_default();
+        rule["latest"].is_null() && pending_for < longest_window(expr.as_str().unwrap()).times(2)
+    }
+
+    #[test]
+    fn no_rule_pages_for_a_blip_that_has_ended() {
+        let mut found = Vec::new();
+        for profile in ALL.iter() {
+            for kind in profile.document["resources"].as_array().unwrap() {
+                let rules = kind["rules"].as_array().into_iter().flatten();
+                for rule in rules.filter(|rule| pages_for_a_blip(kind, rule)) {
+                    found.push(format!("{} {}", profile.name, rule["name"].as_str().unwrap()));
+                }
+            }
+        }
+        found.sort();
+        assert_eq!(found, NOT_ABOUT_A_RATE, "give a new rule `latest`, or a longer `for`");
+    }
 
     #[test]
     fn every_file_is_a_profile_with_a_dashboard() {

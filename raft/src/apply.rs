@@ -11,6 +11,7 @@ mod bootstrap;
 mod changes;
 mod clock;
 mod context;
+mod dismiss;
 mod estimates;
 mod events;
 mod feed;
@@ -18,6 +19,7 @@ mod job;
 mod journal;
 mod kv;
 mod maintenance;
+mod memory;
 mod nodes;
 mod observe;
 mod parents;
@@ -50,6 +52,7 @@ use crate::{
     },
 };
 pub(crate) use context::Context;
+pub use memory::MemoryShard;
 
 /// Applies one entry and adds its store writes to `batch`, except those of [`State::encode_dirty`].
 ///
@@ -121,6 +124,7 @@ fn dispatch(context: &mut Context<'_>, command: &Command) -> std::io::Result<Rep
         Command::Estimates(all) => estimates::apply(context, all),
         Command::ActionEvent(sequence, update) => action::apply(context, *sequence, update),
         Command::ReportChange(id, change) => resource_change::apply(context, id, change),
+        Command::DismissFault(dismissal) => dismiss::apply(context, dismissal),
         Command::StartSource(_) => Reply::Version(context.revision.0),
         Command::Feed(feeding) => feed::apply(context, feeding),
         Command::DropSource(source) => feed::drop_source(context, source),

@@ -9,5 +9,6 @@ pub(crate) mod failpoint;
 pub(crate) mod name;
 pub(crate) mod opaque;
 pub(crate) mod poll;
-pub(crate) mod stalls;
 pub(crate) mod timing;
+
+pub(crate) use tasks::stalls;

@@ -5,6 +5,8 @@
 mod applied;
 mod audit;
 mod backfill;
+mod dismissal;
+mod downgrade;
 mod kv;
 mod node;
 mod reply;
@@ -24,6 +26,7 @@ use serde::{Deserialize, Serialize};
 pub use applied::ApplyConfigStep;
 pub use audit::{AuditRecord, Audited, AuditedAction, Token};
 pub use backfill::Backfill;
+pub use dismissal::Dismissal;
 pub use kv::{KvChange, KvFence, KvSwap};
 pub(crate) use node::BOOTSTRAP_NODE;
 pub use node::{CertIdentity, KeyDigest, NodeDescription, NodeStanding};
@@ -298,6 +301,8 @@ pub enum Command {
     },
     /// Shard: publishes a change that a source has reported. Requires [`model::change::CHANGE_RULES`].
     ReportChange(ResourceId, Box<model::change::ResourceChange>),
+    /// Shard: ends a fault that cannot be measured. Requires [`model::fault::FAULT_RULES`].
+    DismissFault(Box<Dismissal>),
 }
 
 /// The parameters with which a group is bootstrapped.

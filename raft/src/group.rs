@@ -273,7 +273,14 @@ impl Group {
         }
     }
 
+    /// Removes what an older node of the group could not read.
+    fn readable(&self, mut envelope: Envelope) -> Envelope {
+        envelope.command.for_rules(self.replica.state.read().head.rules_version);
+        envelope
+    }
+
     pub(crate) async fn propose(&self, envelope: Envelope) -> Result<Committed, ProposeError> {
+        let envelope = self.readable(envelope);
         if let Some(rejection) = self.disk_space.as_ref().and_then(|space| space.rejection()) {
             return Err(rejection);
         }

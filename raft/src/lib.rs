@@ -29,6 +29,7 @@ mod simulation;
 mod state;
 mod store;
 
+pub use apply::MemoryShard;
 #[cfg(feature = "chaos")]
 pub use base::chaos;
 pub use base::{
@@ -41,7 +42,7 @@ pub use base::{
     stalls::{StallTimer, Stalls},
 };
 pub use cluster::{
-    calls::legacy as legacy_calls,
+    calls::{PeerCallError, legacy as legacy_calls},
     placement,
     restart_lock::RestartPermission,
     survey::{
@@ -50,10 +51,10 @@ pub use cluster::{
 };
 pub use command::{
     ApplyConfigStep, AuditRecord, Audited, AuditedAction, Backfill, CertIdentity, Command,
-    DeclareOutcome, Envelope, FeedStatus, JobEvent, KeyDigest, KvChange, KvFence, KvSwap,
-    NodeDescription, NodeRun, NodeStanding, ParentStatus, Precondition, Push, RecurringWindow,
-    Registration, Rejection, Removal, Reply, Report, ReportBody, ReportReply, RestartLockChange,
-    SinkChange, SourceBatch, SourceUpdate, Token,
+    DeclareOutcome, Dismissal, Envelope, FeedStatus, JobEvent, KeyDigest, KvChange, KvFence,
+    KvSwap, NodeDescription, NodeRun, NodeStanding, ParentStatus, Precondition, Push,
+    RecurringWindow, Registration, Rejection, Removal, Reply, Report, ReportBody, ReportReply,
+    RestartLockChange, SinkChange, SourceBatch, SourceUpdate, Token,
 };
 pub use group::{
     Leadership, Role,
@@ -78,10 +79,11 @@ pub use groups::{
     },
     restore::{BackupRestorer, RestoreError},
 };
-pub use shards::{AuditedWriter, ExpireAuditError, LeaderCall, LeaderCallError, Shards};
+pub use shards::{AuditedWriter, ExpireAuditError, PeerCall, Shards};
 pub use state::{
     AuditLine, CONFIG_RULES, ChangeKind, Filter, FilterFields, Gap, JournalEntry, NodeRecord,
-    OutboxRecord, ResourceSample, ResourceUpdate, RestartClaim, RestartLock, SinkCursor,
+    OutboxRecord, ParentTracker, ResourceSample, ResourceUpdate, RestartClaim, RestartLock,
+    SinkCursor,
     peer_identity::{NotAMember, PeerMembership},
 };
 pub use store::snapshot::KEYFRAME_LIFETIME;

@@ -14,6 +14,7 @@ mod kv;
 mod leadership;
 mod meta_leader;
 mod nodes;
+mod peer_call;
 mod resources;
 mod sinks;
 mod sources;
@@ -34,7 +35,7 @@ use crate::{
 
 pub use access::ExpireAuditError;
 pub use audited::AuditedWriter;
-pub use meta_leader::{LeaderCall, LeaderCallError};
+pub use peer_call::PeerCall;
 
 /// The handle on all groups of this node. Clones share it.
 #[derive(Clone)]
@@ -198,5 +199,10 @@ impl Shards {
 
     pub(crate) fn groups(&self) -> &Groups {
         &self.manager.groups
+    }
+
+    #[cfg(test)]
+    pub(crate) fn manager(&self) -> &ClusterManager {
+        &self.manager
     }
 }

@@ -14,6 +14,7 @@ mod kv;
 mod latest;
 mod load;
 mod nodes;
+mod parents;
 pub(crate) mod peer_identity;
 mod requests;
 mod restart_lock;
@@ -25,8 +26,8 @@ mod versions;
 use std::{collections::BTreeMap, sync::Arc};
 
 use model::{
-    Millis, Miss, NodeId, Offset, Resource, ResourceId, ResourceSpec, Revision, ShardTime, Term,
-    WallTime,
+    HealthStatus, Millis, Miss, NodeId, Offset, Resource, ResourceId, ResourceSpec, Revision,
+    ShardTime, Term, WallTime,
     cursor::Position,
     event::{ClusterIdentity, Event},
     maintenance::{Maintenance, ShardMaintenance},
@@ -55,6 +56,7 @@ pub(crate) use latest::{LatestChanges, last_change_position};
 pub(crate) use load::{StoredSpec, check, load, verify};
 pub use nodes::NodeRecord;
 pub(crate) use nodes::count_removed;
+pub use parents::ParentTracker;
 pub(crate) use requests::{Requests, StoredRequest};
 pub use restart_lock::{RestartClaim, RestartLock};
 pub(crate) use sources::{FeedRecord, SourceRecord, is_fed_by};
@@ -265,6 +267,14 @@ pub(crate) struct State {
 }
 
 impl State {
+    /// Returns the resources that are not HEALTHY.
+    pub(crate) fn unhealthy(&self) -> Vec<Arc<Resource>> {
+        let unhealthy =
+            HealthStatus::ALL.into_iter().filter(|status| *status != HealthStatus::Healthy);
+        let ids = unhealthy.flat_map(|status| self.index.with_status(status));
+        ids.filter_map(|id| self.resources.get(id).cloned()).collect()
+    }
+
     /// Returns the name of the active maintenance window that covers a resource; the first by name.
     pub(crate) fn window_for(&self, resource: &Resource) -> Option<&str> {
         let (now, id, labels) = (self.head.time, resource.id(), &resource.spec.labels);
@@ -289,7 +299,7 @@ impl State {
         let is_push =
             spec.check.ttl().is_some() && self.head.rules_version >= model::health::PUSH_RULES;
         // A push check becomes overdue even if it is already UNKNOWN for another reason.
-        let can_expire = health.can_go_stale() || is_push && !health.is_overdue();
+        let can_expire = health.can_go_stale() || is_push && !resource.is_overdue();
         // A discovered resource becomes stale when its feed times out, and the leader detects missed heartbeats.
         if !can_expire || spec.check.feed().is_some() || spec.check.heartbeat().is_some() {
             return None;

@@ -10,7 +10,10 @@ use std::{
 use parking_lot::Mutex;
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::{Batch, Datum, Entry, Keyframe, LabelsRef, NAME, Store, index, store::Inner};
+use crate::{
+    Batch, Datum, DroppedSeries, Entry, Keyframe, LabelsRef, NAME, Scope, Store, index,
+    store::Inner,
+};
 
 const MAX_LABELS: usize = 128;
 const MAX_NAME_BYTES: usize = 1_024;
@@ -123,6 +126,8 @@ pub struct AdmissionController {
     cardinality: Mutex<LabelCardinality>,
     /// The time of the last measurement, and the memory of inactive series.
     inactive: Mutex<Option<(i64, usize)>>,
+    /// The new series that it has rejected.
+    pub dropped: DroppedSeries,
 }
 
 /// Label values by metric, for metrics that recently had new series.
@@ -136,7 +141,12 @@ impl AdmissionController {
     /// Creates a controller with these limits.
     #[must_use]
     pub fn new(limits: Limits) -> Self {
-        Self { limits, cardinality: Mutex::default(), inactive: Mutex::default() }
+        Self {
+            limits,
+            cardinality: Mutex::default(),
+            inactive: Mutex::default(),
+            dropped: DroppedSeries::default(),
+        }
     }
 
     /// Returns the limits.
@@ -186,6 +196,9 @@ impl AdmissionController {
                         || self.new_series(&inner, &entry, now, &mut budget),
                         |_| Ok(()),
                     );
+                    if let Err(reason) = &admitted {
+                        self.dropped.record(&Scope::ALL, entry.labels, reason, now);
+                    }
                     (entry.labels, admitted.map(|()| previous))
                 });
                 match (series.clone()?, &entry.datum) {

@@ -13,8 +13,8 @@ use parking_lot::Mutex;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::{
-    Admission, Batch, Datum, Labels, LabelsRef, Quotas, Scope, Store, admission::ACTIVE_WINDOW_MS,
-    index::Index,
+    Admission, Batch, Datum, DroppedSeries, Labels, LabelsRef, Quotas, Scope, Store,
+    admission::ACTIVE_WINDOW_MS, index::Index,
 };
 pub use exchange::Reservations;
 
@@ -56,6 +56,8 @@ impl Author {
 pub struct QuotaLedger {
     accounts: Mutex<HashMap<String, Account>>,
     is_external: AtomicBool,
+    /// The series that it has rejected.
+    pub dropped: DroppedSeries,
 }
 
 #[derive(Debug, Default)]
@@ -117,7 +119,10 @@ impl QuotaLedger {
                 Ok(None) => {}
                 Err(reason) => {
                     admission.reject(1, &reason, || entry.labels.to_string());
-                    rejected.extend(is_sample.then_some(position));
+                    if is_sample {
+                        rejected.push(position);
+                        self.dropped.record(&author.scope, entry.labels, &reason, now);
+                    }
                 }
             }
             position += usize::from(is_sample);

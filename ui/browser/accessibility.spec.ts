@@ -24,7 +24,7 @@ const PAGES = [
     "dashboards",
     "dashboards/system-overview",
   ],
-  ...["capacity", "analysis", "analysis/changes", "analysis/doctor", "analysis/scorecard"],
+  ...["capacity", "analysis", "analysis/changes", "analysis/doctor", "analysis/not-in-force", "analysis/scorecard"],
   ...["network", "kubernetes", "cost", "findings", "cluster", "nowhere"],
   ...["maintenance", "rules", "silences", "scrape-jobs", "status-pages", "users", "agents"],
 ];

@@ -227,7 +227,7 @@ impl Lane {
             }
             return Some(SourceUpdate::Gone(id));
         };
-        withhold_runtime(&mut found, self.shards.rules_version());
+        withhold_additions(&mut found, self.shards.rules_version());
         self.link_to_instance(&mut found);
         let early = found.settle_time.filter(|_| row.is_none());
         let recheck_queue = early.or(found.recheck_after);
@@ -389,10 +389,12 @@ fn is_synced(feed: &&Feed) -> bool {
     feed.state == FeedState::Synced
 }
 
-/// An older replica would drop the runtime, and then disagree about whether a declaration has changed. The resource is
-/// evaluated again, because its source reports no change when the last node is upgraded.
-fn withhold_runtime(found: &mut DiscoveredResource, rules: u32) {
-    if rules < CHANGE_RULES && found.spec.runtime.take().is_some() {
+/// An older replica would drop the runtime, and then disagree about whether a declaration has changed. Nor does it store
+/// the subjects of faults. The resource is evaluated again, because its source reports no change when the last node is
+/// upgraded.
+fn withhold_additions(found: &mut DiscoveredResource, rules: u32) {
+    let had_runtime = rules < CHANGE_RULES && found.spec.runtime.take().is_some();
+    if found.sighting.for_rules(rules) || had_runtime {
         let after = found.recheck_after.unwrap_or(Duration::MAX);
         found.recheck_after = Some(after.min(UPGRADE_POLL_INTERVAL));
     }

@@ -8,7 +8,7 @@ use std::{collections::HashMap, sync::Arc, time::Duration};
 use futures_util::future::{BoxFuture, FutureExt, Shared, join_all};
 use model::{NodeId, ShardId};
 use parking_lot::Mutex;
-use raft::{Role, Shards};
+use raft::{PeerCall, Role, Shards};
 use serde::{Deserialize, Serialize};
 use tokio::{
     sync::Notify,
@@ -18,7 +18,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::{BACKOFF, DRAIN_TIMEOUT, Publisher, Sinks, progress::Progress, session::Session};
 
-pub(super) const CALL: &str = "sinks.delegate";
+pub(super) static CALL: PeerCall<Request, Status> = PeerCall::json("sinks.delegate");
 pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(8);
 /// Time that a call waits for the session to end.
 const POLL_WAIT: Duration = DRAIN_TIMEOUT;
@@ -81,9 +81,8 @@ impl Delegate {
             sessions: Arc::default(),
             stop: CancellationToken::new(),
         };
-        shards.register_call(CALL, delegate.clone(), |delegate, body, _| async move {
-            let request = serde_json::from_slice(&body).map_err(|error| error.to_string())?;
-            serde_json::to_vec(&delegate.serve(&request).await?).map_err(|error| error.to_string())
+        CALL.register(shards, delegate.clone(), |delegate, request, _| async move {
+            delegate.serve(&request).await
         });
         delegate
     }

@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use model::NodeId;
-use raft::SinkState;
+use raft::{PeerCallError, SinkState};
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use tracing::{debug, info, warn};
@@ -86,7 +86,7 @@ impl Delegation<'_> {
     async fn keep_running(&mut self, cause: &PublishError) -> Result<(), String> {
         let mut operation = Operation::Start;
         loop {
-            match self.call(operation).await? {
+            match self.call(operation).await.map_err(|error| error.to_string())? {
                 Status::Ended(reason) => return Err(reason),
                 Status::Working if !self.has_worked => self.report_working(cause),
                 Status::Working | Status::Connecting => {}
@@ -95,7 +95,7 @@ impl Delegation<'_> {
         }
     }
 
-    async fn call(&self, operation: Operation) -> Result<Status, String> {
+    async fn call(&self, operation: Operation) -> Result<Status, PeerCallError> {
         let Publisher { shards, shard, sink, .. } = self.publisher;
         let request = Request {
             sink: sink.name().to_owned(),
@@ -104,10 +104,7 @@ impl Delegation<'_> {
             id: self.id,
             operation,
         };
-        let body = serde_json::to_vec(&request).expect("a request is plain data");
-        let response =
-            shards.call_node(self.node, CALL, body, (CALL_TIMEOUT, CALL_TIMEOUT)).await?;
-        serde_json::from_slice(&response).map_err(|error| error.to_string())
+        CALL.call(shards, self.node, &request, CALL_TIMEOUT).await
     }
 
     fn report_working(&mut self, cause: &PublishError) {

@@ -5,7 +5,8 @@
 //! backlog.
 //!
 //! Invariant: messages are JSON, and unknown fields are ignored. A new field needs a default; a new message needs a flag
-//! in [`Hello`]; anything else needs a new [`VERSION`].
+//! in [`Hello`]; anything else needs a new [`VERSION`]. The types of `model` that reject unknown fields are converted for
+//! the rules version of the other side.
 
 use std::{sync::Arc, time::Duration};
 
@@ -62,6 +63,9 @@ pub enum FromNode {
         now: WallTime,
         /// The API addresses of the cluster's nodes, for failover.
         servers: Vec<String>,
+        /// The cluster's rules version, for [`Response::for_rules`]. It is 0 from version 0.4.0.
+        #[serde(default)]
+        rules: u32,
     },
     /// Rejects a [`Hello`] or ends the connection.
     Rejected {
@@ -101,6 +105,9 @@ pub struct Hello {
     /// False in version 0.3.0, which cannot decode [`Request::Assessments`].
     #[serde(default)]
     pub can_assess: bool,
+    /// The latest rules version that it knows, for [`Resource::for_rules`]. It is 0 in version 0.4.0.
+    #[serde(default)]
+    pub rules: u32,
 }
 
 /// A random text that is never logged.
@@ -192,6 +199,28 @@ pub enum Response {
     Done,
     /// The request failed, for this reason.
     Error(String),
+}
+
+impl Response {
+    /// Removes what a node that knows only this rules version could not read.
+    #[must_use]
+    pub fn for_rules(mut self, rules: u32) -> Self {
+        match &mut self {
+            Self::Result(
+                ProbeResult::Concluded { outcome, metrics }
+                | ProbeResult::Diagnosed { outcome, metrics, .. },
+            ) => model::facts::for_rules(outcome, metrics, rules),
+            Self::Changes(changes) => {
+                for (_, lookup) in &mut changes.resources {
+                    if let ResourceLookup::Present(found) = lookup {
+                        found.sighting.for_rules(rules);
+                    }
+                }
+            }
+            _ => {}
+        }
+        self
+    }
 }
 
 /// The state of an agent.

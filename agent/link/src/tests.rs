@@ -25,6 +25,7 @@ fn hello(name: String) -> FromAgent {
         instance: 1,
         can_scrape: true,
         can_assess: true,
+        rules: model::health::RULES,
     })
 }
 

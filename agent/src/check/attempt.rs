@@ -4,13 +4,21 @@
 
 use std::{
     panic::{AssertUnwindSafe, catch_unwind},
-    sync::Arc,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
     time::Duration,
 };
 
 use futures_util::FutureExt;
 use kit::{Idle, Probe, ProbeResult};
-use model::{Metrics, Miss, Outcome, ResourceSpec, outcome::sanitize, spec::Origin};
+use model::{
+    Millis, Miss, ResourceSpec,
+    attempt::{Cause, Timing},
+    outcome::sanitize,
+    spec::Origin,
+};
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::{Context, MAX_CONCURRENT_CHECKS};
@@ -18,8 +26,6 @@ use crate::{allow::Access, recorder::Delivery};
 
 /// Probes enforce their own deadline. One that overruns it by this much is cancelled.
 const DEADLINE_GRACE: Duration = Duration::from_secs(1);
-/// The lateness of a timeout that is never taken for a stall.
-const TIMER_SLACK: Duration = Duration::from_millis(250);
 const MAX_LIMIT: Duration = Duration::from_secs(86_400);
 const PANICKED: &str = "the check crashed; see the agent's log";
 
@@ -29,6 +35,8 @@ pub(super) struct Attempt {
     pub(super) probe: Arc<dyn Probe>,
     access: Access,
     context: Arc<Context>,
+    /// True from a discounted failure for as long as the check keeps failing.
+    was_discounted: AtomicBool,
 }
 
 impl Attempt {
@@ -37,7 +45,14 @@ impl Attempt {
         let built = catch_unwind(AssertUnwindSafe(|| context.probes.build(&spec, Origin::Config)));
         let probe = built
             .unwrap_or_else(|_| Arc::new(Idle { reason: Miss::Crashed, detail: PANICKED.into() }));
-        Self { access: context.allow.access(&spec.check), spec, probe, context: context.clone() }
+        let access = context.allow.access(&spec.check);
+        Self {
+            access,
+            spec,
+            probe,
+            context: context.clone(),
+            was_discounted: AtomicBool::new(false),
+        }
     }
 
     pub(super) async fn run(&self, limit: Duration, delivery: Delivery) -> ProbeResult {
@@ -52,9 +67,10 @@ impl Attempt {
     }
 
     pub(super) fn record(&self, result: &ProbeResult, at: Instant, delivery: Delivery) {
-        if let Some((outcome, metrics)) = measured(result) {
-            let measured = (outcome.clone(), metrics.clone());
-            self.context.recorder.add(&self.spec.id, at, measured, delivery);
+        if let Some((outcome, metrics)) = result.measured() {
+            let mut metrics = metrics.clone();
+            metrics.clear_attempt(outcome);
+            self.context.recorder.add(&self.spec.id, at, (outcome.clone(), metrics), delivery);
         }
     }
 
@@ -68,7 +84,9 @@ impl Attempt {
         verified.map_err(|rejection| (Miss::Permission, rejection))?;
         let busy = |_| (Miss::Overload, format!("the agent runs {MAX_CONCURRENT_CHECKS} checks"));
         let _permit = timeout(limit, self.context.permits.acquire()).await.map_err(busy)?;
-        let deadline = Instant::now() + limit;
+        let began = Instant::now();
+        let deadline = began + limit;
+        let stall_timer = self.context.stalls.start_timer();
         let run = async {
             match delivery {
                 Delivery::Sent => self.probe.run(deadline).await,
@@ -79,21 +97,20 @@ impl Attempt {
         let overran = |_| (Miss::Crashed, "the probe did not finish by its deadline".to_owned());
         let result = timeout_at(deadline + DEADLINE_GRACE, run).await.map_err(overran)?;
         let result = result.map_err(|_| (Miss::Crashed, PANICKED.to_owned()))?;
-        // A timeout that fires late shows that the agent could not run, and so may not have read the response.
-        let (late, has_failed) =
-            (deadline.elapsed(), measured(&result).is_some_and(|(one, _)| !one.is_passed()));
-        if has_failed && late > TIMER_SLACK.max(limit / 10) {
-            return Err((Miss::Overload, format!("the agent stalled for {} ms", late.as_millis())));
-        }
-        Ok(result)
-    }
-}
-
-fn measured(result: &ProbeResult) -> Option<(&Outcome, &Metrics)> {
-    match result {
-        ProbeResult::Concluded { outcome, metrics }
-        | ProbeResult::Diagnosed { outcome, metrics, .. } => Some((outcome, metrics)),
-        ProbeResult::Missed { .. } => None,
+        let has_failed = result.attempt().cause != Cause::Passed;
+        // An agent that is always short of CPU would discount every timeout, and never detect a target that hangs. So
+        // after the first, only a stall that delays the timeout itself counts.
+        let is_repeat = has_failed && self.was_discounted.load(Relaxed);
+        let stalled = if is_repeat { deadline.elapsed() } else { stall_timer.elapsed() };
+        let timing = Timing {
+            timeout: Millis::of(limit),
+            extension: Millis(0),
+            took: Millis::of(began.elapsed()),
+            stalled: Millis::of(stalled),
+        };
+        let result = result.with_own_attempt().timed(timing);
+        self.was_discounted.store(is_repeat || result.attempt().is_stalled(), Relaxed);
+        Ok(result.discounted_for(&self.spec.policy))
     }
 }
 

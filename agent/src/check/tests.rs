@@ -61,6 +61,7 @@ impl Fixture {
             recorder: Arc::clone(&recorder),
             diagnoses: Arc::default(),
             permits: Semaphore::new(1),
+            stalls: tasks::stalls::Stalls::watch(),
         });
         let id = ResourceId::from_natural("service:a");
         let mut spec = ResourceSpec::fed(id, ResourceType::Service, "a", "");

@@ -10,7 +10,7 @@ use serde::Deserialize;
 use serde_json::{Map, Value, json};
 use series::Labels;
 
-use crate::{Count, Error, Filter, Index, Line, Operation, Request, Search, Selection};
+use crate::{Count, Error, Filter, Index, Line, Operation, Request, Search, Selection, Shortage};
 
 /// One more fits the lowest default of `search.max_buckets`, that of Elasticsearch 7.0.
 const MAX_GROUPS: usize = 9_999;
@@ -128,6 +128,16 @@ impl<'a> Aggregation<'a> {
 /// Returns the label for a field, so that `by (team.keyword)` can be routed by `team`.
 fn label(field: &str) -> &str {
     field.strip_suffix(".keyword").unwrap_or(field)
+}
+
+pub(crate) fn shortage(query: &str) -> Option<Shortage> {
+    let rule = Aggregation::parse(query).ok().filter(|rule| !rule.by.is_empty())?;
+    let operator = RULE.captures(query)?.name("operator")?;
+    operator.as_str().starts_with('<').then(|| Shortage {
+        query: query[..operator.start()].to_owned(),
+        by: rule.by.iter().map(|field| label(field).to_owned()).collect(),
+        enough: rule.wanted.end as f64,
+    })
 }
 
 pub(crate) fn counted_lines(query: &str, labels: &[Filter]) -> Option<Selection> {

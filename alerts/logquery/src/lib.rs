@@ -135,6 +135,17 @@ pub struct Count {
     pub value: f64,
 }
 
+/// A rule that alerts on groups with too few lines. The store omits a group without any.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Shortage {
+    /// The rule's query without its comparison, which returns every group that has lines.
+    pub query: String,
+    /// The labels of a group.
+    pub by: Vec<String>,
+    /// The lowest count that is enough.
+    pub enough: f64,
+}
+
 /// A log line.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Line {
@@ -181,6 +192,15 @@ impl Dialect {
             Self::VictoriaLogs => victoria::check_rule(query, is_scoped),
             Self::Loki => loki::check_rule(query, is_scoped),
             Self::Elasticsearch => elasticsearch::Aggregation::parse(query).map(drop),
+        }
+    }
+
+    /// Recognises a rule such as `* | count by (host) < 10`. The comparisons of LogsQL and LogQL are the store's own.
+    #[must_use]
+    pub fn shortage(self, query: &str) -> Option<Shortage> {
+        match self {
+            Self::VictoriaLogs | Self::Loki => None,
+            Self::Elasticsearch => elasticsearch::shortage(query),
         }
     }
 

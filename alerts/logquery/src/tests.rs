@@ -87,6 +87,16 @@ fn the_lines_of_a_rule_are_its_query_without_the_aggregation() {
 }
 
 #[test]
+fn only_an_upper_bound_on_groups_is_a_shortage() {
+    let found = Elasticsearch.shortage("size:<5 | count by (host.keyword) over 5m <= 9").unwrap();
+    assert_eq!(found.query, "size:<5 | count by (host.keyword) over 5m ");
+    assert_eq!((found.by, found.enough), (vec!["host".to_owned()], 10.0));
+    for query in ["* | count < 10", "* | count by (host) > 10", "* | count by (host) == 3"] {
+        assert_eq!(Elasticsearch.shortage(query), None, "{query}");
+    }
+}
+
+#[test]
 fn an_elasticsearch_rule_compares_its_count() {
     for (comparison, expected) in [
         ("", 1),

@@ -11,7 +11,7 @@ use model::{
 };
 use series::Scope;
 
-use crate::{AUTO, Profile, ValidateDashboard, adjustment::Adjustment, rule, shipped};
+use crate::{AUTO, Profile, ValidateDashboard, adjustment::Adjustment, fallback, rule, shipped};
 
 /// The maximum number of entries in the files, and of those from the API. As for dashboards.
 pub const MAX_ENTRIES: usize = 200;
@@ -96,7 +96,10 @@ impl Catalog {
             let report = |reason| {
                 fields.problem(key, format!("a new profile needs `resources`, and {reason}"));
             };
-            self.find(&scope, &adjusted.unwrap_or(name)).map_err(report).ok()
+            match adjusted.unwrap_or(name).as_str() {
+                AUTO => Some(Arc::clone(&fallback::PROFILE)),
+                other => self.find(&scope, other).map_err(report).ok(),
+            }
         };
         match &profile {
             Some(profile) => {

@@ -5,8 +5,11 @@
 
 mod describe;
 mod exporters;
+mod faults;
 mod gaps;
 mod judge;
+mod measure;
+mod readings;
 mod run;
 mod selection;
 mod targets;
@@ -14,7 +17,9 @@ mod tracked;
 
 use std::{collections::HashMap, sync::Arc};
 
-use model::{Health, Millis, ResourceId, ResourceSpec, WallTime, observation::SourceObservation};
+use model::{
+    Health, Millis, Resource, ResourceId, ResourceSpec, WallTime, observation::SourceObservation,
+};
 use promql::{Error, Query, QueryLimits, Queryable};
 use series::{Labels, Scope};
 
@@ -68,6 +73,8 @@ pub struct Inputs<'a> {
     pub has_discovered: &'a dyn Fn(&str) -> bool,
     /// Returns true if a resource exists within a scope.
     pub is_within: &'a dyn Fn(&ResourceId, &Scope) -> bool,
+    /// Returns a resource as its shard has it.
+    pub stored: &'a dyn Fn(&ResourceId) -> Option<Arc<Resource>>,
     /// The series of which an external store has recently rejected samples.
     pub rejected_series: &'a [Labels],
 }
@@ -184,8 +191,9 @@ impl Evaluator {
         };
         context.targets.exclude_others(&self.plan, inputs)?;
         context.targets.add_pushed(&self.plan, inputs)?;
-        for run in &mut self.runs {
-            run.query(&context)?;
+        for index in 0..self.runs.len() {
+            let (earlier, rest) = self.runs.split_at_mut(index);
+            rest[0].query(earlier, &context)?;
         }
         // Read last: a scrape that fails during the round must explain the series that it ends.
         context.targets.read_states(&self.plan, inputs)?;

@@ -7,6 +7,7 @@
 mod adjustment;
 mod catalog;
 mod evaluate;
+mod fallback;
 mod plan;
 mod profile;
 mod rule;

@@ -13,7 +13,8 @@ use promql::{QueryLimits, Queryable, Steps};
 use series::Scope;
 
 use crate::{
-    AUTO, Catalog, Job, Profile, SOURCE, adjustment::Adjustment, catalog::narrower, profile::Kind,
+    AUTO, Catalog, Job, Profile, SOURCE, adjustment::Adjustment, catalog::narrower, fallback,
+    profile::Kind,
 };
 
 /// The work for one scope. The default has none, and so removes all resources.
@@ -36,6 +37,8 @@ pub(crate) struct Application {
     pub(crate) is_pushed: bool,
     /// The same profile in narrower scopes. With `is_pushed`, what they monitor gets no second resource.
     pub(crate) narrower: Vec<Self>,
+    /// For the fallback profile, the profiles that other plans apply to its jobs.
+    pub(crate) preferred: Vec<Self>,
     /// A later one wins.
     pub(crate) adjustments: Vec<Arc<Adjustment>>,
     pub(crate) feed: String,
@@ -53,7 +56,17 @@ impl Catalog {
         let mut profiles = self.visible(&Scope::ALL);
         // The first resource of a target pages for its exporter. That should be Kafka's, not its JVM's.
         profiles.sort_by_key(|profile| Reverse(profile.kinds.len()));
-        for application in profiles.iter().flat_map(|profile| self.applications(profile)) {
+        let mut all: Vec<_> = profiles.iter().flat_map(|one| self.applications(one)).collect();
+        let mut fallbacks = self.applications(&fallback::PROFILE);
+        for fallback in &mut fallbacks {
+            let competes = |other: &&Application| {
+                other.feed != fallback.feed && !other.jobs.is_disjoint(&fallback.jobs)
+            };
+            fallback.preferred = all.iter().filter(competes).cloned().collect();
+        }
+        // Last, because they take the targets that the others leave.
+        all.extend(fallbacks);
+        for application in all {
             let plan = plans.entry(application.feed.clone()).or_default();
             plan.scope = application.scope.clone();
             plan.jobs.extend(
@@ -103,6 +116,7 @@ impl Catalog {
             jobs: BTreeSet::new(),
             is_pushed: false,
             narrower: Vec::new(),
+            preferred: Vec::new(),
             adjustments,
             feed: qualified(SOURCE, scope),
             prefix: qualified(&profile.name, scope),
@@ -152,6 +166,11 @@ impl Plan {
 }
 
 impl Application {
+    /// True if it applies only to targets that no other profile recognizes.
+    pub(crate) fn is_fallback(&self) -> bool {
+        self.profile.name == AUTO
+    }
+
     /// Returns the id of the resource with these values of `by`, unless all are empty.
     pub(crate) fn id<'a>(
         &self,

@@ -8,8 +8,7 @@ use std::{
 use alerts::{parse_duration, template::Template};
 use model::{
     Millis, ResourceType,
-    decode::{Fields, text, texts, word},
-    observation::MAX_FAULTS,
+    decode::{Fields, boolean, text, texts, word},
 };
 use promql::Query;
 use serde_json::{Map, Value};
@@ -20,11 +19,10 @@ use crate::{
     rule::{self, Limits, Rule},
 };
 
-/// With the next two limits, this bounds a profile to about 750 queries.
+/// With the next two limits, this bounds a profile to about 1,000 queries, apart from `input` and `latest`.
 const MAX_KINDS: usize = 16;
 const MAX_METRICS: usize = 32;
-/// Leaves room for the faults about missing data and the limit of resources.
-const MAX_RULES: usize = MAX_FAULTS - 2;
+const MAX_RULES: usize = 32;
 /// A quarter of the labels of a resource.
 const MAX_NAMES: usize = 16;
 /// Long enough for a person to notice.
@@ -63,6 +61,8 @@ pub(crate) struct Kind {
     /// The labels whose values identify a resource.
     pub(crate) by: Vec<String>,
     pub(crate) discover: Query,
+    /// True if the product itself is the target, so that a refused connection is its outage.
+    pub(crate) serves_metrics: bool,
     pub(crate) display_name: Option<Template>,
     pub(crate) copied_labels: Vec<String>,
     pub(crate) parents: Vec<Arc<Kind>>,
@@ -138,7 +138,11 @@ impl Kind {
         let metrics = rule::map(fields, "metrics", MAX_METRICS, rule::query);
         let mut rule_names = BTreeSet::new();
         let rules = fields.each("rules", MAX_RULES, |fields| {
-            let rule = Rule::decode(fields, &metrics, limits)?;
+            let rule = Rule::decode(fields, &by, &metrics, limits)?;
+            for cause in rule.explained_by.iter().filter(|name| !rule_names.contains(*name)) {
+                let problem = rule::unknown("earlier rule", cause, rule_names.iter());
+                fields.problem("explained_by", problem);
+            }
             if !rule_names.insert(rule.name.clone()) {
                 fields.problem("name", "another rule of this kind has this name");
             }
@@ -161,6 +165,7 @@ impl Kind {
             resource_type: resource_type.unwrap_or(ResourceType::Service),
             display_name: fields.optional("name", rule::template),
             copied_labels: fields.optional("labels", names).unwrap_or_default(),
+            serves_metrics: fields.optional("serves_metrics", boolean).unwrap_or_default(),
             parents: parents.unwrap_or_default(),
             forget_after: fields
                 .optional("forget_after", parse_duration)
@@ -175,6 +180,9 @@ impl Kind {
         };
         if kind.is_by(INSTANCE) && !kind.is_by(JOB) {
             fields.problem("by", "`instance` identifies a target only together with `job`; add it");
+        }
+        if kind.serves_metrics && !(kind.is_by(INSTANCE) && kind.by.len() == 2) {
+            fields.problem("serves_metrics", "this needs `by: [job, instance]`, which is a target");
         }
         Some(kind)
     }

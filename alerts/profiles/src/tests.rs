@@ -1,5 +1,8 @@
 //! Runs a small profile on simulated scrapes.
 
+mod faults;
+mod outages;
+
 use std::{
     collections::BTreeMap,
     sync::Arc,
@@ -10,6 +13,7 @@ use model::{
     HealthStatus::{self, Critical, Healthy, Unknown, Warning},
     Millis, WallTime,
     decode::{Fields, Problems},
+    fault::{Ending, OpenFault},
 };
 use promql::QueryLimits;
 use serde_json::{Value, json};
@@ -58,7 +62,7 @@ struct World {
     evaluator: Evaluator,
     targets: Vec<ScrapeTarget>,
     has_discovered: bool,
-    /// The values of each scrape, by metric.
+    /// The values of each scrape, by metric and, after a space, one `label=value`.
     page: BTreeMap<&'static str, f64>,
     rows: Rows,
     now: WallTime,
@@ -66,7 +70,11 @@ struct World {
 
 impl World {
     fn new(adjustments: &[Value], job_scope: &str) -> Self {
-        let (mut catalog, problems) = decode(&[adjustments, &[profile()][..]].concat());
+        Self::with_entries(&[adjustments, &[profile()][..]].concat(), job_scope)
+    }
+
+    fn with_entries(entries: &[Value], job_scope: &str) -> Self {
+        let (mut catalog, problems) = decode(entries);
         assert!(problems.is_empty(), "{problems:?}");
         catalog.jobs.insert(
             "j".into(),
@@ -111,7 +119,7 @@ impl World {
         self.evaluator = Evaluator::default();
         self.evaluator.configure(self.catalog.plans().into_values().next().unwrap());
         for row in self.rows.0.values() {
-            self.evaluator.inherit(&row.report.spec, &row.health, self.now);
+            self.evaluator.inherit(&row.report.spec, row.health(), self.now);
         }
     }
 
@@ -122,10 +130,13 @@ impl World {
             self.now = self.now.plus(INTERVAL);
             let mut batch = Batch::default();
             for target in &self.targets {
-                for (name, value) in &self.page {
-                    let queue = if *name == "mq_depth" { "orders" } else { "" };
-                    let labels = target.labels.with(series::NAME, name).with("queue", queue);
-                    let is_exposed = *name == "up" || self.page["up"] > 0.0;
+                for (key, value) in &self.page {
+                    let (name, own) = key.split_once(' ').unwrap_or((key, "queue="));
+                    let own = if name == "mq_depth" { "queue=orders" } else { own };
+                    let (label, text) = own.split_once('=').unwrap();
+                    let labels = target.labels.with(series::NAME, name).with(label, text);
+                    let is_exposed =
+                        ["up", "scrape_failure"].contains(&name) || self.page["up"] > 0.0;
                     batch.push_float(&labels, self.now.0, if is_exposed { *value } else { STALE });
                 }
             }
@@ -148,6 +159,7 @@ impl World {
                 is_within: &|id, _| {
                     id.as_str() == "database:shop" || id.as_str().starts_with("mq@")
                 },
+                stored: &|id| self.rows.stored(id),
             });
             self.rows.apply(round.unwrap(), self.now);
         }
@@ -157,8 +169,22 @@ impl World {
         &self.rows.0[id]
     }
 
+    /// Returns the open faults of a resource as `code subject`, with `?` if they are not measured.
+    fn faults(&self, id: &str) -> Vec<String> {
+        let describe = |fault: &OpenFault| {
+            let mark = if fault.is_measured { "" } else { "?" };
+            let subject = fault.subject.as_ref().map(|one| format!(" {one}")).unwrap_or_default();
+            format!("{}{subject}{mark}", fault.code)
+        };
+        self.row(id).stored.faults().iter().map(describe).collect()
+    }
+
+    fn endings(&self, id: &str) -> Vec<Ending> {
+        self.row(id).stored.ended_faults().iter().map(|ended| ended.how).collect()
+    }
+
     fn statuses(&self) -> [Option<HealthStatus>; 3] {
-        [SERVER, QUEUE, CLUSTER].map(|id| self.rows.0.get(id).map(|row| row.health.status()))
+        [SERVER, QUEUE, CLUSTER].map(|id| self.rows.0.get(id).map(|row| row.health().status()))
     }
 
     /// Returns the unhealthy resources that have no cause.
@@ -167,7 +193,7 @@ impl World {
             .rows
             .0
             .values()
-            .filter(|row| row.health.status() != Healthy && row.health.cause().is_none());
+            .filter(|row| row.health().status() != Healthy && row.health().cause().is_none());
         all.map(|row| row.report.spec.id.as_str()).collect()
     }
 }
@@ -181,7 +207,7 @@ fn the_series_of_another_team_with_the_same_job_and_instance_do_not_count() {
         batch.push_float(&labels, world.now.0, 0.0);
         world.store.append(&batch);
         world.run(2, &[]);
-        assert_eq!(world.row(SERVER).health.status(), expected, "{team}");
+        assert_eq!(world.row(SERVER).health().status(), expected, "{team}");
     }
 }
 
@@ -204,7 +230,7 @@ fn the_target_of_another_team_does_not_count_for_a_job_without_a_team_label() {
             }
             world.store.append(&batch);
             world.run(2, &[]);
-            assert_eq!(world.row(SERVER).health.status(), expected, "{team}");
+            assert_eq!(world.row(SERVER).health().status(), expected, "{team}");
         }
     }
 }
@@ -217,7 +243,7 @@ fn pushed_leaves_out_the_targets_of_a_teams_job() {
     world.targets.push(ScrapeTarget { job: "k".into(), labels, ..world.targets[0].clone() });
     world.run(5, &[]);
     assert_eq!(world.statuses(), [None; 3]);
-    assert_eq!(world.row("mq:server:k:b").health.status(), Healthy);
+    assert_eq!(world.row("mq:server:k:b").health().status(), Healthy);
 }
 
 #[test]
@@ -239,12 +265,12 @@ fn each_severity_needs_its_own_for_and_the_reason_has_the_remedy() {
     world.run(4, &[("mq_depth", 200.0)]);
     assert!(world.paging().is_empty());
     world.run(1, &[("mq_depth", 2_000.0)]);
-    assert_eq!(world.row(QUEUE).health.status(), Warning);
+    assert_eq!(world.row(QUEUE).health().status(), Warning);
     world.run(4, &[]);
-    assert_eq!(world.row(QUEUE).health.status(), Critical);
-    assert_eq!(world.row(QUEUE).health.reason(), "2000 wait in orders. Add consumers");
+    assert_eq!(world.row(QUEUE).health().status(), Critical);
+    assert_eq!(world.row(QUEUE).health().reason(), "2000 wait in orders. Add consumers");
     world.run(1, &[("mq_depth", 200.0)]);
-    assert_eq!(world.row(QUEUE).health.status(), Warning);
+    assert_eq!(world.row(QUEUE).health().status(), Warning);
 }
 
 #[test]
@@ -259,15 +285,14 @@ fn a_dead_exporter_pages_once_and_ends_no_fault_across_a_leader_change() {
             world.change_leader();
         }
     }
-    assert!(world.row(CLUSTER).health.reason().starts_with("the exporter a of the job j is down"));
-    world.run(1, &[("up", 1.0)]);
-    assert_eq!(
-        world.statuses(),
-        [Some(Unknown), Some(Warning), Some(Healthy)],
-        "a delta needs two scrapes"
+    assert!(
+        world.row(CLUSTER).health().reason().starts_with("the exporter a of the job j is down")
     );
+    world.run(1, &[("up", 1.0)]);
+    assert_eq!(world.statuses(), [Some(Warning), Some(Warning), Some(Healthy)]);
+    assert_eq!(world.faults(SERVER), ["errors?"], "a delta needs two scrapes");
     world.run(1, &[]);
-    assert_eq!(world.row(SERVER).health.status(), Warning);
+    assert_eq!(world.row(SERVER).health().status(), Warning);
 }
 
 #[test]
@@ -287,7 +312,7 @@ fn only_a_required_series_is_missed() {
     world.run(1, &[("mq_disk", STALE)]);
     assert_eq!(world.paging(), [SERVER]);
     assert_eq!(
-        world.row(SERVER).health.reason(),
+        world.row(SERVER).health().reason(),
         "no data for the rule disk: a series is gone or was never exported (it reads mq_disk)"
     );
 }
@@ -298,7 +323,7 @@ fn a_queue_is_forgotten_only_while_its_server_works() {
     world.run(20, &[("mq_up", 0.0), ("mq_disk", STALE), ("mq_depth", STALE)]);
     assert_eq!(world.statuses(), [Some(Critical), Some(Unknown), Some(Healthy)]);
     assert_eq!(world.paging(), [SERVER]);
-    assert_eq!(world.row(SERVER).health.reason(), "it is down");
+    assert_eq!(world.row(SERVER).health().reason(), "it is down");
     world.run(6, &[("mq_up", 1.0), ("mq_disk", 5.0)]);
     assert_eq!(world.statuses(), [Some(Healthy), None, Some(Healthy)]);
 }
@@ -322,7 +347,7 @@ fn an_exporter_that_has_never_responded_has_a_resource_until_it_does() {
     world.run(1, &[("up", 0.0)]);
     assert_eq!(world.paging(), ["exporter:j:a"]);
     world.run(1, &[("up", 1.0)]);
-    assert_eq!(world.row("exporter:j:a").health.status(), Healthy);
+    assert_eq!(world.row("exporter:j:a").health().status(), Healthy);
     world.run(4, &[]);
     assert_eq!(Vec::from_iter(world.rows.0.keys().map(|id| id.as_str())), [CLUSTER, QUEUE, SERVER]);
 }
@@ -369,12 +394,12 @@ fn an_ignored_series_passes_its_rules() {
 fn an_unreadable_or_outdated_gauge_is_missing() {
     let mut world = World::healthy();
     world.run(1, &[("mq_disk", f64::NAN)]);
-    assert_eq!(world.row(SERVER).health.status(), Unknown);
+    assert_eq!(world.row(SERVER).health().status(), Unknown);
     world.run(1, &[("mq_disk", 5.0)]);
-    assert_eq!(world.row(SERVER).health.status(), Healthy);
+    assert_eq!(world.row(SERVER).health().status(), Healthy);
     world.page.remove("mq_disk");
     world.run(9, &[]);
-    assert_eq!(world.row(SERVER).health.status(), Unknown);
+    assert_eq!(world.row(SERVER).health().status(), Unknown);
 }
 
 #[test]

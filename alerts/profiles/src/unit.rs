@@ -7,9 +7,9 @@ use std::{
 
 use alerts::{parse_duration, rules::RuleContext};
 use model::{
-    Health, HealthStatus, Millis, ResourceId, ShardTime, WallTime,
+    Health, HealthStatus, Millis, Resource, ResourceId, ShardTime, WallTime,
     decode::{Fields, texts, word},
-    health::{Input, RULES},
+    health::Input,
 };
 use series::Scope;
 
@@ -37,6 +37,8 @@ struct Expected {
     /// `None` if the resource must not exist.
     status: Option<HealthStatus>,
     reason: String,
+    /// A part of the rules that are listed as not monitored; empty if there must be none.
+    not_monitored: Option<String>,
     metrics: BTreeMap<String, f64>,
     calls: Option<Vec<String>>,
 }
@@ -47,19 +49,32 @@ pub(crate) struct Rows(pub(crate) BTreeMap<ResourceId, Row>);
 
 pub(crate) struct Row {
     pub(crate) report: Report,
-    pub(crate) health: Health,
+    pub(crate) stored: Arc<Resource>,
+}
+
+impl Row {
+    pub(crate) fn health(&self) -> &Health {
+        &self.stored.state.health
+    }
 }
 
 impl Rows {
+    pub(crate) fn stored(&self, id: &ResourceId) -> Option<Arc<Resource>> {
+        self.0.get(id).map(|row| Arc::clone(&row.stored))
+    }
+
     pub(crate) fn apply(&mut self, round: Round, at: WallTime) {
         self.0.retain(|id, _| round.resources.contains_key(id));
         for report in round.resources.into_values().flatten() {
             let id = report.spec.id.clone();
-            let mut health =
-                self.0.remove(&id).map_or_else(|| Health::with_rules(RULES), |row| row.health);
+            let mut stored = match self.0.remove(&id) {
+                Some(row) => Arc::unwrap_or_clone(row.stored),
+                None => Resource::detached(Arc::clone(&report.spec)),
+            };
+            stored.spec = Arc::clone(&report.spec);
             let seen = Input::Seen(report.observation.clone().sanitized());
-            health.observe(&report.spec.policy, ShardTime(at.0.cast_unsigned()), &seen);
-            self.0.insert(id, Row { report, health });
+            stored.observe(ShardTime(at.0.cast_unsigned()), at, &seen);
+            self.0.insert(id, Row { report, stored: Arc::new(stored) });
         }
     }
 }
@@ -128,6 +143,7 @@ impl ProfileTest {
                 rejected_series: &[],
                 has_discovered: &|_| true,
                 is_within: &|_, _| true,
+                stored: &|id| rows.stored(id),
             })?;
             let problems = round.not_monitored.clone();
             rows.apply(round, at);
@@ -165,11 +181,11 @@ impl Checkpoint {
             }
         }
         for (id, row) in &rows.0 {
-            let status = row.health.status();
+            let status = row.health().status();
             if status != HealthStatus::Healthy
                 && !self.resources.iter().any(|one| one.is_about(row))
             {
-                failures.push(format!("{id} is unexpectedly {status}: {}", row.health.reason()));
+                failures.push(format!("{id} is unexpectedly {status}: {}", row.health().reason()));
             }
         }
         failures
@@ -186,6 +202,7 @@ impl Expected {
         Some(Self {
             status: status.unwrap_or(Some(HealthStatus::Healthy)),
             reason: fields.optional("reason", word).unwrap_or_default(),
+            not_monitored: fields.optional("not_monitored", word),
             metrics: rule::map(fields, "metrics", MAX_ITEMS, rule::number),
             calls: fields.optional("calls", texts),
             subject: subject?,
@@ -199,11 +216,18 @@ impl Expected {
 
     fn differences(&self, row: &Row, calls: &BTreeSet<(ResourceId, ResourceId)>) -> Vec<String> {
         let mut all = Vec::new();
-        let status = row.health.status();
-        let reason = row.health.reason();
+        let status = row.health().status();
+        let reason = row.health().reason();
         if self.status != Some(status) || !reason.contains(&self.reason) {
             let expected = self.status.map_or("ABSENT", HealthStatus::as_str);
             all.push(format!("expected {expected} {:?}, found {status} {reason:?}", self.reason));
+        }
+        if let Some(expected) = &self.not_monitored {
+            let listed = row.report.observation.faults.iter().find(|one| one.is_not_monitored());
+            let found = listed.map_or("", |fault| fault.reason.as_str());
+            if !found.contains(expected) || expected.is_empty() != found.is_empty() {
+                all.push(format!("expected {expected:?} as not monitored, found {found:?}"));
+            }
         }
         for (name, expected) in &self.metrics {
             match row.report.observation.metrics.get(name) {

@@ -10,7 +10,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{DeliveryState, Dispatcher, Group, group::digest};
-use crate::{Alert, Channel, DispatchConfig, Fingerprint, Labels, Now, Route, format_labels};
+use crate::{
+    Alert, Channel, DispatchConfig, Fingerprint, Labels, NamedReceiver, Now, Route, TimelineEvent,
+    format_labels,
+};
 
 /// Bounds the size of a notification, and of the write when one outage of a mass failure ends.
 const MAX_BATCH: usize = 250;
@@ -59,7 +62,7 @@ impl Group {
     }
 }
 
-fn opens_incidents(config: &DispatchConfig, receiver: &str) -> bool {
+pub(super) fn opens_incidents(config: &DispatchConfig, receiver: &str) -> bool {
     config.possible_channels(receiver).any(|channel| channel.opens_incidents)
 }
 
@@ -98,10 +101,11 @@ impl Dispatcher {
             return;
         }
         let unrouted = std::mem::take(&mut self.unrouted);
-        let known = self.remove_from_groups(&unrouted);
+        let mut known = self.remove_from_groups(&unrouted);
         let mut rest = Vec::new();
         for id in unrouted {
             self.drop_unnotified_peak(id, known.get(&id));
+            self.leave_known_keys(id, known.entry(id).or_default(), config);
             rest.extend(self.placements(id, config));
         }
         // Better fits go first for all alerts, so that one that moves cannot take the group of those that stay.
@@ -136,7 +140,8 @@ impl Dispatcher {
         for (slot, group) in &mut self.groups {
             let members: Vec<_> = group.members.extract_if(.., |id| alerts.contains(id)).collect();
             let others = group.known().chain(group.held.iter().copied());
-            for id in others.filter(|id| alerts.contains(id)).chain(members) {
+            let stays = |id: &Fingerprint| alerts.contains(id) && !group.left.contains(id);
+            for id in others.filter(stays).chain(members) {
                 known.entry(id).or_default().insert(slot.clone());
             }
         }
@@ -167,17 +172,7 @@ impl Dispatcher {
             let labels = route.group_labels(&labels);
             Placement { alert: id, route: index, base: base(route, &labels), labels }
         };
-        let is_covered = |index: usize| {
-            let covered = alert.covered.as_ref();
-            covered.is_some_and(|keys| keys.contains(&config.recipient(index, &labels).key))
-        };
-        config
-            .routing
-            .matching_indexes(&labels)
-            .into_iter()
-            .filter(|index| !is_covered(*index))
-            .map(one)
-            .collect()
+        config.route_indexes(alert).into_iter().map(one).collect()
     }
 
     /// True if an alert can stay in a group. `shared` has the bases of the groups that are not batches.
@@ -336,11 +331,8 @@ impl Dispatcher {
 
     /// Records that an integration will not get the resolved notifications for its alerts.
     pub(super) fn abandon(&mut self, name: &str, delivery: &DeliveryState, now: Now) {
-        let text = format!(
-            "{name} was removed or changed, and will not get the resolved notification: close the incident there \
-             manually"
-        );
-        self.add_to_timelines(delivery.told.iter().copied(), now, &text);
+        let event = TimelineEvent::Abandoned { to: NamedReceiver::new(name, &delivery.scope) };
+        self.add_to_timelines(delivery.told.iter().copied(), now, &event);
     }
 }
 

@@ -1,11 +1,14 @@
 //! One-line reasons why no one has been notified of an incident yet, and when that will change.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    cell::OnceCell,
+    collections::{BTreeMap, BTreeSet},
+};
 
 use model::{Millis, ShardTime, WallTime};
 
 use super::{Dispatcher, Group};
-use crate::{Alert, DispatchConfig, Route, human_duration};
+use crate::{Alert, DispatchConfig, NamedReceiver, Reader, Route, human_duration};
 
 const MINUTE: Millis = Millis::from_secs(60);
 /// The end of a time interval is searched this many minutes ahead: one week.
@@ -18,6 +21,7 @@ impl Dispatcher {
         &self,
         incidents: &BTreeSet<u64>,
         config: &DispatchConfig,
+        reader: Reader<'_>,
         now: WallTime,
     ) -> BTreeMap<u64, String> {
         let is_wanted = |alert: &&Alert| alert.is_firing() && incidents.contains(&alert.incident);
@@ -35,25 +39,43 @@ impl Dispatcher {
                         .entry(index)
                         .or_insert_with(|| muted(config, &config.routing.routes[index], now))
                         .clone(),
-                    _ => of_group(group, alert, config, now),
+                    _ => of_group(group, alert, config, reader, now),
                 });
             }
         }
-        for alert in self.alerts.values().filter(is_wanted) {
-            let reason = || alert.hushed.clone().unwrap_or_else(|| unrouted(config).to_owned());
-            found.entry(alert.incident).or_insert_with(reason);
+        // Only a team needs these, because the stored text is for a reader without a scope.
+        let mute_reasons = OnceCell::new();
+        for (id, alert) in self.alerts().filter(|(_, alert)| is_wanted(alert)) {
+            found.entry(alert.incident).or_insert_with(|| match &alert.hushed {
+                None => unrouted(config).to_owned(),
+                Some(text) if reader.sees_all() => text.clone(),
+                Some(_) => {
+                    let all = mute_reasons.get_or_init(|| self.mute_reasons(config, now));
+                    let text = all.get(&id).map(|reason| self.describe_mute(reason, reader));
+                    text.unwrap_or_else(|| "muted".to_owned())
+                }
+            });
         }
         found
     }
 }
 
-fn of_group(group: &Group, alert: &Alert, config: &DispatchConfig, now: WallTime) -> String {
-    let receiver = config.escalation.receiver(&group.receiver, now);
+fn of_group(
+    group: &Group,
+    alert: &Alert,
+    config: &DispatchConfig,
+    reader: Reader<'_>,
+    now: WallTime,
+) -> String {
+    let on_call = NamedReceiver::of(config.escalation.receiver(&group.receiver, now), config);
+    let receiver = reader.receiver(&on_call);
     let failure = group.outlets.values().find_map(|one| Some((one, one.error.as_ref()?)));
     if let Some((delivery, error)) = failure {
         let retry = when(delivery.retry_at, alert, now);
-        format!("sending to {} failed, retrying {retry}: {error}", delivery.receiver)
-    } else if config.channels(receiver).is_empty() {
+        let failing = NamedReceiver::new(&delivery.receiver, &delivery.scope);
+        let error = reader.delivery_error(&failing, error);
+        format!("sending to {} failed, retrying {retry}{error}", reader.receiver(&failing))
+    } else if config.channels(&on_call.name).is_empty() {
         format!("routed to {receiver}, which has no integrations")
     } else if !group.has_waited {
         format!("{receiver} will be notified {} (group_wait)", when(group.next, alert, now))

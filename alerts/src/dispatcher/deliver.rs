@@ -13,7 +13,9 @@ use super::{
     delivery_state::{Attempt, Content, DeliveryState, Ids},
     group::digest,
 };
-use crate::{Alert, Channel, DispatchConfig, Fingerprint, Labels, Now};
+use crate::{
+    Alert, Channel, DispatchConfig, Fingerprint, Labels, NamedReceiver, Now, Quote, TimelineEvent,
+};
 
 /// The fallback receiver is notified once an integration has been failing for this long.
 const FALLBACK_DELAY: Millis = Millis::from_secs(10);
@@ -277,6 +279,7 @@ impl Dispatcher {
         }
         let (receiver, is_recorded) =
             (delivery.receiver.clone(), delivery.failures < 3 || *outcome == Outcome::Sent);
+        let to = NamedReceiver::new(channel, &delivery.scope);
         if *outcome == Outcome::Sent {
             delivery.record_success(&attempt, now);
             queue.failing = None;
@@ -292,36 +295,37 @@ impl Dispatcher {
         }
         self.dirty.groups.insert(slot.clone());
         if is_recorded {
-            self.record_attempt(
-                receipt,
-                &receiver,
-                [(attempt.resolved, "resolved"), (changed, "firing")],
-                now,
-            );
+            let alerts = [(attempt.resolved, false), (changed, true)];
+            self.record_attempt(outcome, &to, &receiver, alerts, now);
         }
     }
 
     fn record_attempt(
         &mut self,
-        receipt: &Receipt,
+        outcome: &Outcome,
+        integration: &NamedReceiver,
         receiver: &str,
-        alerts: [(Ids, &str); 2],
+        alerts: [(Ids, bool); 2],
         now: Now,
     ) {
-        let Receipt { channel, outcome, .. } = receipt;
-        for (ids, what) in alerts {
-            let text = match outcome {
-                Outcome::Sent => format!("sent to {channel}: {what}"),
-                Outcome::NotSent(reason, _) | Outcome::Refused(reason) => {
-                    format!("not sent to {channel}: {reason}")
+        for (ids, is_firing) in alerts {
+            let to = integration.clone();
+            let event = match outcome {
+                Outcome::Sent => {
+                    TimelineEvent::Sent { to, receiver: receiver.to_owned(), is_firing }
                 }
-                Outcome::Unknown(reason) => format!("may have been sent to {channel}: {reason}"),
+                Outcome::NotSent(reason, _) | Outcome::Refused(reason) => {
+                    TimelineEvent::NotSent { to, error: Quote::new(reason) }
+                }
+                Outcome::Unknown(reason) => {
+                    TimelineEvent::MaybeSent { to, error: Quote::new(reason) }
+                }
             };
-            for id in self.add_to_timelines(ids, now, &text) {
+            for id in self.add_to_timelines(ids, now, &event) {
                 if let Some(incident) = self.incident_mut(id).filter(|_| *outcome == Outcome::Sent)
                 {
                     incident.notified.insert(receiver.to_owned());
-                    if what == "firing" {
+                    if is_firing {
                         incident.record_page(now.wall);
                     }
                 }
@@ -355,12 +359,12 @@ impl Dispatcher {
                     .collect();
                 if !gone.is_empty() {
                     self.dirty.groups.insert(slot.clone());
-                    dropped.push((gone, format!("given up: {name} has failed for too long")));
+                    dropped.push((gone, NamedReceiver::new(name, &delivery.scope)));
                 }
             }
         }
-        for (gone, text) in dropped {
-            self.add_to_timelines(gone, now, &text);
+        for (gone, to) in dropped {
+            self.add_to_timelines(gone, now, &TimelineEvent::GivenUp { to });
         }
     }
 

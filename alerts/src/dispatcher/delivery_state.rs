@@ -147,6 +147,23 @@ impl DeliveryState {
         (is_in_flight || self.told.contains(&id)) && self.last_sequence() >= sequence
     }
 
+    /// Treats what was sent about one alert as sent about another, as that was at `sequence`. Returns true if it knew
+    /// the former.
+    pub(super) fn replace(&mut self, former: Fingerprint, id: Fingerprint, sequence: u64) -> bool {
+        let mut is_known = false;
+        let in_flight = self.attempt.iter_mut().map(|attempt| &mut attempt.firing);
+        for ids in [&mut self.told, &mut self.pending].into_iter().chain(in_flight) {
+            if ids.remove(&former) {
+                ids.insert(id);
+                is_known = true;
+            }
+        }
+        if self.told.contains(&id) && is_known {
+            self.sequence = self.sequence.max(sequence);
+        }
+        is_known
+    }
+
     /// True if it is missing a change that must not wait for `group_interval`.
     pub(super) fn is_behind(&self, state: &GroupState<'_>, is_batch: bool) -> bool {
         let state = &state.within(&self.scope);

@@ -3,7 +3,10 @@
 use model::{Millis, WallTime};
 
 use super::{Dispatcher, Group, MuteReason, delay};
-use crate::{Alert, DispatchConfig, Fingerprint, Labels, NAME, Scope, format_labels, is_within};
+use crate::{
+    Alert, DispatchConfig, Fingerprint, Labels, NAME, NamedReceiver, Reader, format_labels,
+    is_within,
+};
 
 /// Maximum number of alerts explained per request.
 const MAX_EXPLAINED: usize = 20;
@@ -25,19 +28,19 @@ impl Dispatcher {
     /// Explains the alerts that have `id` as their fingerprint, name, resource or incident.
     #[must_use]
     pub fn explain(&self, id: &str, config: &DispatchConfig, now: WallTime) -> Vec<Explanation> {
-        self.explain_within(&Scope::ALL, id, config, now)
+        self.explain_within(Reader::UNRESTRICTED, id, config, now)
     }
 
-    /// Like [`Self::explain`], without the alerts, silences and receivers outside a scope. The reasons may still name
-    /// the resource that is the cause.
+    /// Like [`Self::explain`], without the resources, alerts, silences and receivers outside the reader's scope.
     #[must_use]
     pub fn explain_within(
         &self,
-        scope: &Scope,
+        reader: Reader<'_>,
         id: &str,
         config: &DispatchConfig,
         now: WallTime,
     ) -> Vec<Explanation> {
+        let scope = reader.scope;
         let muted = self.mute_reasons(config, now);
         let is_visible = |receiver: &str| scope.contains(config.scope_of(receiver));
         let is_meant = |(fingerprint, alert): &(Fingerprint, &Alert)| {
@@ -45,17 +48,17 @@ impl Dispatcher {
                 || id.parse() == Ok(alert.incident) && alert.incident > 0
         };
         let one = |(fingerprint, alert): (Fingerprint, &Alert)| {
-            let mut reasons = self.alert_reasons(alert, muted.get(&fingerprint), scope, now);
+            let mut reasons = self.alert_reasons(alert, muted.get(&fingerprint), reader, now);
             let is_in = |group: &&Group| group.alerts().contains(&fingerprint);
             let (visible, hidden): (Vec<_>, Vec<_>) =
                 self.groups().filter(is_in).partition(|group| is_visible(&group.receiver));
             for group in visible {
-                reasons.extend(group_reasons(group, fingerprint, alert, config, now));
+                reasons.extend(group_reasons(group, fingerprint, alert, config, reader, now));
             }
             if !hidden.is_empty() {
                 reasons.push("it is routed to a receiver outside your scope".to_owned());
             }
-            if config.routing.matching(&alert.labels).next().is_none() {
+            if config.routing.matching(&alert.routing_labels()).next().is_none() {
                 reasons.push(format!(
                     "not notified: {}; add one with `bellwether receiver create NAME URL`",
                     delay::unrouted(config)
@@ -63,8 +66,7 @@ impl Dispatcher {
             } else if alert.state() == "pending" {
                 reasons.extend(
                     config
-                        .routing
-                        .matching(&alert.labels)
+                        .routes_of(alert)
                         .filter(|route| is_visible(&route.receiver))
                         .map(|route| format!("it would go to {}", route.receiver)),
                 );
@@ -79,11 +81,13 @@ impl Dispatcher {
         &self,
         alert: &Alert,
         mute_reason: Option<&MuteReason>,
-        scope: &Scope,
+        reader: Reader<'_>,
         now: WallTime,
     ) -> Vec<String> {
-        let first = match (alert.state(), alert.active, &alert.excuse) {
-            ("pending", _, Some(excuse)) => Some(format!("not notified: {excuse}")),
+        let first = match (alert.state(), alert.active, alert.suppression()) {
+            ("pending", _, Some(reason)) => {
+                Some(format!("not notified: {}", reason.render(reader)))
+            }
             ("pending", Some(since), None) => Some(format!(
                 "it has been pending for {}, and fires after {}",
                 Millis(now.since(since.wall).0 / 1_000 * 1_000),
@@ -91,7 +95,7 @@ impl Dispatcher {
             )),
             ("resolved", ..) => alert.times().1.map(|at| format!("it ended at {at}")),
             _ => mute_reason.map(|mute_reason| {
-                format!("not notified: {}", self.describe_mute_within(mute_reason, scope))
+                format!("not notified: {}", self.describe_mute(mute_reason, reader))
             }),
         };
         let acknowledged = alert
@@ -102,10 +106,24 @@ impl Dispatcher {
             "it has improved, which is not notified; it stays on its routes for five minutes"
                 .to_owned()
         });
-        let covered = alert.covered.iter().flatten().filter(|_| scope.is_all()).map(|recipient| {
-            format!("not sent to {recipient}, which gets another alert for the same root cause")
+        let covered = alert.covered.iter().flatten().filter(|_| reader.sees_all()).map(|recipient| {
+            if alert.is_copy() {
+                format!("this copy is not sent to {recipient}: another alert decides whether it is notified")
+            } else {
+                format!("not sent to {recipient}, which gets another alert for the same root cause")
+            }
         });
-        first.into_iter().chain(covered).chain(acknowledged).chain(improved).collect()
+        let routed_as = (!alert.routed_as.is_empty()).then(|| {
+            let labels = format_labels(&alert.routed_as);
+            format!("it is the owner's copy, which is routed like an outage, with {labels}")
+        });
+        first
+            .into_iter()
+            .chain(routed_as)
+            .chain(covered)
+            .chain(acknowledged)
+            .chain(improved)
+            .collect()
     }
 }
 
@@ -114,6 +132,7 @@ fn group_reasons(
     fingerprint: Fingerprint,
     alert: &Alert,
     config: &DispatchConfig,
+    reader: Reader<'_>,
     now: WallTime,
 ) -> Vec<String> {
     if alert.is_firing() && !group.members.contains(&fingerprint) {
@@ -124,12 +143,17 @@ fn group_reasons(
     }
     let route = group.route.map(|index| &config.routing.routes[index]);
     let path = route.map_or("(since removed)", |route| &route.path);
-    let mut lines = vec![format!(
-        "the route {path} sends it to the receiver {} (group labels: {}, alerts in the group: {})",
-        group.receiver,
-        format_labels(&group.labels),
-        group.members.len().max(1)
-    )];
+    let mut lines = vec![if reader.sees_all() {
+        format!(
+            "the route {path} sends it to the receiver {} (group labels: {}, alerts in the group: {})",
+            group.receiver,
+            format_labels(&group.labels),
+            group.members.len().max(1)
+        )
+    } else {
+        // The route's matchers and the size of the group can describe other teams.
+        format!("a route sends it to the receiver {}", group.receiver)
+    }];
     let muted_by = route.map(|route| config.routing.muted_by(route, now)).unwrap_or_default();
     let steps = config.escalation.escalations.get(&group.receiver);
     if let Some(route) = route.filter(|_| !muted_by.is_empty()) {
@@ -144,12 +168,15 @@ fn group_reasons(
         lines.push(format!("the receiver {} has no integrations", group.receiver));
     }
     for (name, delivery) in &group.outlets {
+        let integration = NamedReceiver::new(name, &delivery.scope);
+        let name = reader.receiver(&integration);
         let interval =
             route.map(|route| format!(", every {}", route.group_interval)).unwrap_or_default();
         lines.extend(match (&delivery.error, delivery.told_at) {
             (Some(error), _) if delivery.owed.is_some() => Some(format!(
-                "{name} is being retried (failed attempts: {}): {error}",
-                delivery.failures
+                "{name} is being retried (failed attempts: {}){}",
+                delivery.failures,
+                reader.delivery_error(&integration, error)
             )),
             (_, Some(at)) if delivery.told.contains(&fingerprint) && alert.is_firing() => {
                 Some(format!("{name} was notified at {}", at.wall))
@@ -163,9 +190,10 @@ fn group_reasons(
     }
     let next = steps.and_then(|steps| steps.get(group.steps)).filter(|_| group.paged.is_some());
     lines.extend(next.map(|step| {
+        let receiver = NamedReceiver::of(config.escalation.receiver(&step.notify, now), config);
         format!(
             "{} will be notified unless it is acknowledged within {}",
-            config.escalation.receiver(&step.notify, now),
+            reader.receiver(&receiver),
             step.after
         )
     }));

@@ -13,7 +13,7 @@ use super::{
     Dispatcher,
     delivery_state::{DeliveryState, GroupState, Ids},
 };
-use crate::{Alert, DispatchConfig, Fingerprint, Labels, Now};
+use crate::{Alert, DispatchConfig, Fingerprint, Labels, NamedReceiver, Now, TimelineEvent};
 
 /// Flush interval of a group whose route was removed. The group remains until its resolved notifications are sent.
 const ORPHAN_INTERVAL: Millis = Millis::from_secs(10);
@@ -49,6 +49,9 @@ pub struct Group {
     pub(super) has_waited: bool,
     /// Members that were muted at the last flush.
     pub(super) held: BTreeSet<Fingerprint>,
+    /// Alerts that have paged for a new fault in another group. They never return.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub(super) left: BTreeSet<Fingerprint>,
     /// Start of the wait for an acknowledgement.
     pub(super) paged: Option<ShardTime>,
     /// Number of completed escalation steps.
@@ -119,12 +122,9 @@ impl Dispatcher {
             route.map(|route| config.routing.muted_by(route, now.wall)).unwrap_or_default();
         let mut is_changed = muted_by != group.muted_by;
         if is_changed && !muted_by.is_empty() {
-            let text = format!(
-                "not sent to {}: muted by the time interval {}",
-                group.receiver,
-                muted_by.join(", ")
-            );
-            self.add_to_timelines(group.members.iter().copied(), now, &text);
+            let to = NamedReceiver::of(&group.receiver, config);
+            let event = TimelineEvent::RouteMuted { to, intervals: muted_by.clone() };
+            self.add_to_timelines(group.members.iter().copied(), now, &event);
         }
         group.muted_by = muted_by;
         let unmuted = self.unmuted(group);
@@ -139,10 +139,11 @@ impl Dispatcher {
             let held = &group.members - &unmuted;
             is_changed |= !group.has_waited || held != group.held;
             if !group.has_waited && config.discards(&group.receiver) {
+                let to = NamedReceiver::of(&group.receiver, config);
                 self.add_to_timelines(
                     unmuted.iter().copied(),
                     now,
-                    &format!("routed to {}, which has no integrations", group.receiver),
+                    &TimelineEvent::Discarded { to },
                 );
             }
             (group.held, group.has_waited) = (held, true);
@@ -190,12 +191,9 @@ impl Dispatcher {
             .filter(|step| group.paged.is_some_and(|since| now.time.since(since) >= step.after))
         {
             group.steps += 1;
-            let text = format!(
-                "escalated to {} after {}",
-                config.escalation.receiver(&step.notify, now.wall),
-                step.after
-            );
-            self.add_to_timelines(group.members.iter().copied(), now, &text);
+            let to = NamedReceiver::of(config.escalation.receiver(&step.notify, now.wall), config);
+            let event = TimelineEvent::Escalated { to, after: step.after };
+            self.add_to_timelines(group.members.iter().copied(), now, &event);
         }
         group.escalated_after = steps.iter().take(group.steps).map(|step| step.after).max();
         before != (group.paged, group.steps, group.escalated_after)

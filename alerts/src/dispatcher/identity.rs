@@ -6,12 +6,12 @@ use model::Millis;
 
 use super::{Dispatcher, raise::ORPHAN};
 use crate::{
-    Alert, DesiredAlert, Fingerprint, Labels, Level, Now, alert::Improvement, format_labels,
-    is_within, labels,
+    Alert, AlertChange, DesiredAlert, Fingerprint, Labels, Level, Now, Quote, alert::Improvement,
+    format_labels, is_within, labels,
 };
 
 /// An improvement takes effect once it has lasted this long. An earlier relapse does not page again.
-const IMPROVEMENT_HOLD: Millis = Millis::from_secs(300);
+pub(super) const IMPROVEMENT_HOLD: Millis = Millis::from_secs(300);
 
 /// The keys under which an alert is found in `by_identity`.
 pub(super) fn identities(alert: &Alert) -> impl Iterator<Item = Fingerprint> + use<> {
@@ -19,7 +19,7 @@ pub(super) fn identities(alert: &Alert) -> impl Iterator<Item = Fingerprint> + u
 }
 
 fn is_built_in(origin: &str) -> bool {
-    origin == Dispatcher::SELF_ALERTS || origin.split('/').next() == Some("health")
+    matches!(origin.split('/').next(), Some(Dispatcher::SELF_ALERTS | "health"))
 }
 
 impl Dispatcher {
@@ -90,7 +90,7 @@ impl Dispatcher {
         id: Fingerprint,
         desired: &DesiredAlert,
         now: Now,
-    ) -> Option<String> {
+    ) -> Option<AlertChange> {
         let alert = self.alerts.get_mut(&id)?;
         let severity = desired.labels.get("severity").map_or("", String::as_str);
         let level = desired.outage.map_or_else(|| Level::of(severity), |outage| outage.level);
@@ -135,10 +135,12 @@ impl Dispatcher {
         self.dirty.alerts.insert(id);
         self.unrouted.insert(id);
         match level {
-            _ if was_acknowledged => Some("got worse, and must be acknowledged again".to_owned()),
-            _ if is_worse || level > previous => Some("got worse".to_owned()),
-            _ if level < previous => Some("improved".to_owned()),
-            _ => is_relabelled.then(|| format!("labels changed to {}", format_labels(&changed))),
+            _ if was_acknowledged => Some(AlertChange::WorseThanAcknowledged),
+            _ if is_worse || level > previous => Some(AlertChange::Worse),
+            _ if level < previous => Some(AlertChange::Improved),
+            _ => {
+                is_relabelled.then(|| AlertChange::Relabelled(Quote::new(&format_labels(&changed))))
+            }
         }
     }
 

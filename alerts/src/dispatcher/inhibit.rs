@@ -8,8 +8,8 @@ use model::WallTime;
 
 use super::{Dispatcher, Group, MuteReason, delivery_state::Ids};
 use crate::{
-    Alert, DispatchConfig, Fingerprint, HEALTH_ALERT_NAME, IN_MAINTENANCE, Labels, Level, NAME,
-    Scope, is_within, routing::InhibitRule,
+    Alert, DispatchConfig, Fingerprint, HEALTH_ALERT_NAME, Labels, Level, NAME, Scope, Suppression,
+    is_within, routing::InhibitRule,
 };
 
 /// Start of the names of alerts about actions. They have the labels of the outage that they are meant to repair.
@@ -257,6 +257,6 @@ fn pairing<'a>(labels: &'a Labels, equal: &[String]) -> Option<Vec<&'a str>> {
 /// Returns false for the alert of a resource in maintenance, unless the rule pairs it only with that resource's alerts.
 /// A pause has no end, so one dead host would otherwise mute its team for good.
 fn may_inhibit(alert: &Alert, equal: &[String]) -> bool {
-    alert.excuse.as_deref() != Some(IN_MAINTENANCE)
+    alert.suppression() != Some(Suppression::Maintenance)
         || equal.iter().any(|name| ["resource_id", "instance"].contains(&name.as_str()))
 }

@@ -5,7 +5,14 @@ use std::collections::BTreeMap;
 use model::WallTime;
 
 use super::Dispatcher;
-use crate::{Alert, DispatchConfig, Fingerprint, Labels, NAME, Now, Scope, is_within};
+use crate::{
+    Alert, DispatchConfig, Fingerprint, Labels, Mute, NAME, Now, Reader, Scope, Suppression,
+    TimelineEvent,
+    mute::{NamedAlert, NamedSilence},
+};
+
+/// Maximum number of silences that the description of a mute names.
+const MAX_NAMED_SILENCES: usize = 3;
 
 /// Reasons why an alert is muted on all of its routes.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -15,7 +22,7 @@ pub struct MuteReason {
     /// An alert that inhibits it.
     pub inhibited_by: Option<Fingerprint>,
     /// See [`crate::DesiredAlert::suppression`].
-    pub suppression: Option<String>,
+    pub suppression: Option<Suppression>,
 }
 
 impl Dispatcher {
@@ -41,7 +48,7 @@ impl Dispatcher {
     ) -> BTreeMap<Fingerprint, MuteReason> {
         let mut all: BTreeMap<_, MuteReason> = BTreeMap::new();
         for (id, alert) in firing.iter().filter(|(_, alert)| alert.excuse.is_some()) {
-            all.entry(*id).or_default().suppression.clone_from(&alert.excuse);
+            all.entry(*id).or_default().suppression = alert.suppression();
         }
         for (_, silence, matchers) in
             self.silences.values().filter(|(_, silence, _)| silence.state(now) == "active")
@@ -76,48 +83,40 @@ impl Dispatcher {
         matching.map(|(_, silence, _)| &silence.id)
     }
 
+    pub(crate) fn has_silence(&self, id: &str) -> bool {
+        self.silences.contains_key(id)
+    }
+
     /// True if the silence with this id exists and can mute only alerts in the scope.
     #[must_use]
     pub fn is_silence_within(&self, id: &str, scope: &Scope) -> bool {
         self.silences.get(id).is_some_and(|(_, _, matchers)| scope.covers(&matchers.0))
     }
 
-    /// Formats the reasons for display.
+    /// Formats the reasons, without the details of silences and alerts outside the reader's scope.
     #[must_use]
-    pub fn describe_mute(&self, mute_reason: &MuteReason) -> String {
-        self.describe_mute_within(mute_reason, &Scope::ALL)
+    pub fn describe_mute(&self, mute_reason: &MuteReason, reader: Reader<'_>) -> String {
+        self.details_of(mute_reason).render(reader.with_dispatcher(self))
     }
 
-    /// Formats the reasons without the details of silences and alerts outside the scope.
-    pub(super) fn describe_mute_within(&self, mute_reason: &MuteReason, scope: &Scope) -> String {
+    fn details_of(&self, mute_reason: &MuteReason) -> Mute {
         let silences = mute_reason.silenced_by.iter().filter_map(|id| self.silences.get(id));
-        let silences = silences.map(|(_, one, matchers)| {
-            if !scope.covers(&matchers.0) {
-                return format!("silenced until {} by a silence outside your scope", one.ends_at);
-            }
-            let separator = if one.comment.is_empty() { "" } else { "; " };
-            format!(
-                "silenced by {} until {} ({:.100}{separator}silence {})",
-                one.created_by, one.ends_at, one.comment, one.id
-            )
+        let silences = silences.take(MAX_NAMED_SILENCES).map(|(_, silence, _)| NamedSilence {
+            id: silence.id.clone(),
+            by: silence.created_by.clone(),
+            until: silence.ends_at,
+            comment: format!("{:.100}", silence.comment),
         });
-        let source = mute_reason.inhibited_by.and_then(|id| {
+        let inhibitor = mute_reason.inhibited_by.and_then(|id| {
             let source = self.alerts.get(&id)?;
-            if !is_within(scope, &source.labels) {
-                return Some("inhibited by an alert outside your scope".to_owned());
-            }
-            let resource = source.labels.get("resource_id").map(|id| format!(" of {id}"));
-            let (name, resource) = (source.label(NAME), resource.unwrap_or_default());
-            Some(format!("inhibited by {name}{resource} (alert {id})"))
+            let resource = source.labels.get("resource_id").cloned();
+            Some(NamedAlert { id, name: source.label(NAME).to_owned(), resource })
         });
-        mute_reason
-            .suppression
-            .iter()
-            .cloned()
-            .chain(source)
-            .chain(silences.take(3))
-            .collect::<Vec<_>>()
-            .join("; ")
+        Mute {
+            suppression: mute_reason.suppression.clone(),
+            inhibitor,
+            silences: silences.collect(),
+        }
     }
 
     /// Recomputes the muted alerts, and records changes in their incidents.
@@ -129,9 +128,10 @@ impl Dispatcher {
         let changed =
             self.alerts.iter().filter(|(id, alert)| alert.is_firing() && is_changed(id, alert));
         let changed: Vec<_> = changed
-            .map(|(id, _)| (*id, muted.get(id).map(|mute_reason| self.describe_mute(mute_reason))))
+            .map(|(id, _)| (*id, muted.get(id).map(|mute_reason| self.details_of(mute_reason))))
             .collect();
-        for (id, text) in changed {
+        for (id, mute) in changed {
+            let text = mute.as_ref().map(|mute| mute.render(Reader::UNRESTRICTED));
             if let Some(alert) = self.alerts.get_mut(&id).filter(|alert| alert.hushed != text) {
                 alert.hushed.clone_from(&text);
                 if text.is_none() && alert.taken_by.is_none() {
@@ -139,14 +139,8 @@ impl Dispatcher {
                     alert.sequence = self.sequence;
                 }
                 self.dirty.alerts.insert(id);
-                self.add_to_timelines(
-                    [id],
-                    now,
-                    &text.map_or_else(
-                        || "no longer muted".to_owned(),
-                        |reason| format!("muted: {reason}"),
-                    ),
-                );
+                let event = mute.map_or(TimelineEvent::Unmuted, TimelineEvent::Muted);
+                self.add_to_timelines([id], now, &event);
             }
         }
         self.muted = muted;

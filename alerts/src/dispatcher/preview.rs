@@ -7,7 +7,10 @@ use std::collections::BTreeSet;
 use model::{Millis, WallTime};
 
 use super::{Dispatcher, Inhibitors, MuteReason, delay};
-use crate::{Channel, DispatchConfig, Labels, Route, Scope, escalation::EscalationStep, is_within};
+use crate::{
+    Channel, DispatchConfig, Labels, Reader, Route, Scope, Suppression, escalation::EscalationStep,
+    is_within,
+};
 
 /// The notifications that an alert would cause.
 #[derive(Debug, Clone)]
@@ -90,7 +93,7 @@ impl<'a> Previewer<'a> {
         &self,
         labels: Labels,
         time: Option<WallTime>,
-        suppression: Option<String>,
+        suppression: Option<Suppression>,
     ) -> Preview {
         let at = time.unwrap_or(self.now);
         let muted = self.mute_reason(&labels, time, suppression);
@@ -119,7 +122,7 @@ impl<'a> Previewer<'a> {
         &self,
         labels: &Labels,
         time: Option<WallTime>,
-        suppression: Option<String>,
+        suppression: Option<Suppression>,
     ) -> Option<String> {
         let recipients = self.config.recipients(labels);
         let is_shared =
@@ -132,8 +135,8 @@ impl<'a> Previewer<'a> {
             inhibited_by: inhibitors.inhibitor_of(labels).filter(|_| time.is_none()),
             suppression,
         };
-        (reason != MuteReason::default())
-            .then(|| self.dispatcher.describe_mute_within(&reason, self.scope))
+        let reader = Reader::new(self.scope, &|_| None);
+        (reason != MuteReason::default()).then(|| self.dispatcher.describe_mute(&reason, reader))
     }
 
     fn route(&self, route: &Route, labels: &Labels, at: WallTime) -> PreviewRoute {

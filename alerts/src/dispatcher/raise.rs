@@ -6,8 +6,8 @@ use model::{Millis, ShardTime};
 
 use super::{Dispatcher, MAX_ALERTS};
 use crate::{
-    DesiredAlert, Fingerprint, Incident, Labels, Level, Now, PostedAlert, TeamLabels,
-    incident::cause_of,
+    Alert, AlertChange, DesiredAlert, Fingerprint, Incident, Labels, Level, Now, PostedAlert,
+    Summary, Suppression, TeamLabels, TimelineEvent, incident::cause_of,
 };
 
 /// Origin of alerts whose original origin was removed.
@@ -27,10 +27,32 @@ impl Dispatcher {
     pub fn raise_one(
         &mut self,
         origin: &str,
+        desired: DesiredAlert,
+        now: Now,
+    ) -> Option<Fingerprint> {
+        let Some(faults) = &desired.faults else { return self.raise_tracked(origin, desired, now) };
+        let has_merged = self.merge_if_improved(&desired, now);
+        let id = self.raise_tracked(origin, desired.clone(), now)?;
+        // The routes of the warnings have the alert already, and must go on repeating and escalating it.
+        if let Some(alert) = self.alerts.get_mut(&id).filter(|_| has_merged)
+            && let Some(improved) = alert.improved.take()
+        {
+            alert.level = improved.level;
+        }
+        self.raise_lesser(id, &desired, faults, now);
+        Some(id)
+    }
+
+    /// Like [`Self::raise_one`], without the alert for less severe faults.
+    pub(super) fn raise_tracked(
+        &mut self,
+        origin: &str,
         mut desired: DesiredAlert,
         now: Now,
     ) -> Option<Fingerprint> {
         let id = self.admit(origin, &desired)?;
+        let faults = desired.faults.take();
+        let before = self.alerts.get(&id).map(|alert| (alert.taken_by.is_some(), alert.sequence));
         let (impact, change) =
             (std::mem::take(&mut desired.impact), self.revise(id, &desired, now));
         let alert = self.alerts.get_mut(&id)?;
@@ -39,7 +61,8 @@ impl Dispatcher {
         {
             self.dirty.texts.insert(id);
         }
-        if alert.update_covered(&desired, now) {
+        let is_rerouted = alert.update_routed_as(&desired);
+        if alert.update_covered(&desired, now) || is_rerouted {
             self.dirty.alerts.insert(id);
             self.unrouted.insert(id);
         }
@@ -53,8 +76,12 @@ impl Dispatcher {
             self.dirty.alerts.insert(id);
         }
         let is_due = alert.is_due(now);
+        let before = before.map(|(was_taken, sequence)| (was_taken, alert.sequence > sequence));
         if let Some(change) = change.filter(|_| alert.is_firing()) {
-            self.record_change(id, &change, now);
+            self.record_change(id, change, now);
+        }
+        if let Some((faults, before)) = faults.zip(before) {
+            self.track_faults(id, &faults, before, now);
         }
         if is_due {
             self.fire(id, now, now);
@@ -65,10 +92,19 @@ impl Dispatcher {
 
     /// Changes only the suppression reason of an alert. Without `has_grace`, the suppression ends as soon as the alert
     /// is raised again.
-    pub fn set_suppression(&mut self, id: Fingerprint, excuse: Option<String>, has_grace: bool) {
-        if let Some(alert) = self.alerts.get_mut(&id).filter(|alert| alert.excuse != excuse) {
-            alert.excused_until = (excuse.is_some() && !has_grace).then_some(ShardTime(0));
-            alert.excuse = excuse;
+    pub fn set_suppression(
+        &mut self,
+        id: Fingerprint,
+        reason: Option<Suppression>,
+        has_grace: bool,
+    ) {
+        if let Some(lesser) = self.lesser_of(id) {
+            self.set_suppression(lesser, reason.clone(), has_grace);
+        }
+        let differs = |alert: &&mut Alert| alert.suppression() != reason;
+        if let Some(alert) = self.alerts.get_mut(&id).filter(differs) {
+            alert.excused_until = (reason.is_some() && !has_grace).then_some(ShardTime(0));
+            alert.suppress(reason);
             self.dirty.alerts.insert(id);
         }
     }
@@ -85,6 +121,9 @@ impl Dispatcher {
 
     /// Resolves an alert, with annotations that describe how it ended.
     pub fn resolve(&mut self, id: Fingerprint, annotations: Labels, is_removed: bool, now: Now) {
+        if let Some(lesser) = self.lesser_of(id) {
+            self.resolve(lesser, annotations.clone(), is_removed, now);
+        }
         if let Some(alert) = self.alerts.get_mut(&id) {
             (alert.annotations, alert.is_removed) = (annotations, is_removed);
         }
@@ -235,18 +274,18 @@ impl Dispatcher {
 
     /// Records a change of a firing alert's labels. If it now belongs to another team than the other alerts of its
     /// incident, it moves to another incident.
-    fn record_change(&mut self, fingerprint: Fingerprint, change: &str, now: Now) {
+    fn record_change(&mut self, fingerprint: Fingerprint, change: AlertChange, now: Now) {
         let Some(alert) = self.alerts.get(&fingerprint) else { return };
         let Some(incident) = self.incidents.get_mut(&alert.incident) else { return };
         self.dirty.incidents.insert(incident.id);
         let names = self.team_labels.of(alert);
         if incident.is_left_by(alert, &names) {
-            incident.remove_firing("an alert moved to another incident: its labels changed", now);
+            incident.remove_firing(TimelineEvent::AlertMoved, now);
             self.join_incident(fingerprint, now);
         } else {
             incident.share_labels(fingerprint, alert, names);
             incident.relabel(fingerprint, alert);
-            incident.add_to_timeline(now.wall, &format!("{change}: {}", alert.summary()));
+            incident.add_to_timeline(now.wall, TimelineEvent::Changed(change, Summary::of(alert)));
         }
     }
 
@@ -283,7 +322,8 @@ impl Dispatcher {
         } else if alert.is_end_withheld {
             alert.ended = Some(now);
         }
-        (alert.active, alert.expires, alert.excuse, alert.excused_until) = (None, None, None, None);
+        (alert.active, alert.expires, alert.excused_until) = (None, None, None);
+        alert.suppress(None);
         (alert.taken_by, alert.taken_until, alert.hushed) = (None, None, None);
         alert.covered = None;
         alert.covered_until = None;
@@ -315,6 +355,6 @@ impl Dispatcher {
         for fingerprint in ended {
             self.end(fingerprint, now);
         }
-        self.set_acknowledgement(&lapsed, None, "the acknowledgement has expired", now);
+        self.set_acknowledgement(&lapsed, None, &TimelineEvent::AcknowledgementExpired, now);
     }
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use model::WallTime;
 
 use super::{Dispatcher, Group};
-use crate::{DispatchConfig, Fingerprint, Labels, format_labels};
+use crate::{Alert, DispatchConfig, Fingerprint, Labels, Route, format_labels};
 
 /// Labels that differ between the alerts of one team.
 const RESOURCE_LABELS: [&str; 4] = ["resource_id", "instance", "resource_type", "health_status"];
@@ -29,6 +29,20 @@ impl DispatchConfig {
         all.filter(|recipient| !self.discards(&recipient.receiver)).collect()
     }
 
+    /// Returns the routes on which an alert is sent: those that match, unless another alert covers their recipient.
+    pub fn routes_of(&self, alert: &Alert) -> impl Iterator<Item = &Route> + use<'_> {
+        self.route_indexes(alert).into_iter().map(|index| &self.routing.routes[index])
+    }
+
+    pub(super) fn route_indexes(&self, alert: &Alert) -> Vec<usize> {
+        let labels = alert.routing_labels();
+        let mut indexes = self.routing.matching_indexes(&labels);
+        if let Some(covered) = &alert.covered {
+            indexes.retain(|index| !covered.contains(&self.recipient(*index, &labels).key));
+        }
+        indexes
+    }
+
     /// True if a time interval mutes the route to a recipient.
     #[must_use]
     pub fn is_muted(&self, recipient: &Recipient, at: WallTime) -> bool {
@@ -36,7 +50,7 @@ impl DispatchConfig {
         route.is_some_and(|route| !self.routing.muted_by(route, at).is_empty())
     }
 
-    pub(super) fn recipient(&self, index: usize, labels: &Labels) -> Recipient {
+    fn recipient(&self, index: usize, labels: &Labels) -> Recipient {
         let route = &self.routing.routes[index];
         let mut key = route.receiver.clone();
         let is_templated = self.possible_channels(&route.receiver).any(|one| one.is_templated);

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use series::Scope;
 
 use super::{Dispatcher, Receipt};
-use crate::{DesiredAlert, Fingerprint, Labels, Note, Now, PostedAlert};
+use crate::{DesiredAlert, Fingerprint, Labels, Note, Now, PostedAlert, Quote, TimelineEvent};
 
 /// An operation that only the leader may perform.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -26,8 +26,10 @@ pub enum LeaderRequest {
     Release(u64, String),
     /// Outcomes of notifications sent by a former leader.
     Receipts(Vec<Receipt>),
-    /// Adds an entry to the timeline of an incident.
+    /// Adds a text to the timeline of an incident. Used while the leader may be of version 0.4.0.
     Annotate(u64, String),
+    /// Adds an event to the timeline of an incident. Version 0.4.0 cannot decode this.
+    Record(u64, Box<TimelineEvent>),
     /// Opens an incident by hand. It has one alert, which fires until the incident is closed.
     Open {
         /// Unique id of the request, with which its sender finds the incident.
@@ -92,19 +94,20 @@ impl Dispatcher {
                 self.acknowledge(&members, &ack, now);
             }
             LeaderRequest::Release(id, by) => {
-                self.set_acknowledgement(
-                    &self.firing_in(id),
-                    None,
-                    &format!("unacknowledged by {by}"),
-                    now,
-                );
+                let event = TimelineEvent::Unacknowledged { by };
+                self.set_acknowledgement(&self.firing_in(id), None, &event, now);
             }
             LeaderRequest::Receipts(all) => {
                 all.iter().for_each(|receipt| self.record_outcome(receipt, now));
             }
             LeaderRequest::Annotate(id, text) => {
                 if let Some(incident) = self.incident_mut(id) {
-                    incident.add_to_timeline(now.wall, &text);
+                    incident.add_entry(now.wall, &text, None);
+                }
+            }
+            LeaderRequest::Record(id, event) => {
+                if let Some(incident) = self.incident_mut(id) {
+                    incident.add_to_timeline(now.wall, *event);
                 }
             }
             LeaderRequest::Open { id, title, labels, scope, by } => {
@@ -138,17 +141,15 @@ impl Dispatcher {
     }
 
     fn acknowledge(&mut self, alerts: &BTreeSet<Fingerprint>, ack: &Acknowledgement, now: Now) {
-        let lasts = ack.lasts.map(|lasts| format!(" for {lasts}")).unwrap_or_default();
-        let text = format!(
-            "acknowledged by {}{lasts}{}{}",
-            ack.by,
-            if ack.comment.is_empty() { "" } else { ": " },
-            ack.comment
-        );
+        let event = TimelineEvent::Acknowledged {
+            by: ack.by.clone(),
+            lasts: ack.lasts,
+            comment: Quote::new(&ack.comment),
+        };
         self.set_acknowledgement(
             alerts,
             Some((&ack.by, ack.lasts.map(|lasts| now.time.plus(lasts)))),
-            &text,
+            &event,
             now,
         );
     }
@@ -158,7 +159,7 @@ impl Dispatcher {
         &mut self,
         alerts: &BTreeSet<Fingerprint>,
         to: Option<(&str, Option<ShardTime>)>,
-        text: &str,
+        event: &TimelineEvent,
         now: Now,
     ) {
         let (by, until) = to.map_or((None, None), |(by, until)| (Some(by.to_owned()), until));
@@ -177,7 +178,7 @@ impl Dispatcher {
         if by.is_none() && !changed.is_empty() {
             self.remind(&changed);
         }
-        for id in self.add_to_timelines(changed, now, text) {
+        for id in self.add_to_timelines(changed, now, event) {
             if let Some(incident) = self.incident_mut(id) {
                 incident.taken_by.clone_from(&by);
                 incident.taken_at = incident.taken_at.or(by.as_ref().map(|_| now.wall));

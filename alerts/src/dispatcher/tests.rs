@@ -1,6 +1,7 @@
 //! Tests of the dispatcher with a simulated clock and mock receivers.
 
 mod escalation;
+mod faults;
 mod upgrade;
 
 use model::{

@@ -3,7 +3,7 @@
 use model::WallTime;
 use serde::{Deserialize, Serialize};
 
-use super::Incident;
+use super::{Incident, TimelineEvent};
 
 /// Maximum number of notes of one incident.
 const MAX_NOTES: usize = 100;
@@ -57,8 +57,8 @@ impl Incident {
 
     pub(crate) fn assign(&mut self, assignee: Option<String>, by: &str, at: WallTime) {
         if self.assignee != assignee {
-            let name = assignee.as_deref().unwrap_or("nobody");
-            self.add_to_timeline(at, &format!("assigned to {name} by {by}"));
+            let event = TimelineEvent::Assigned { to: assignee.clone(), by: by.to_owned() };
+            self.add_to_timeline(at, event);
             self.assignee = assignee;
         }
     }

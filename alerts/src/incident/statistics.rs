@@ -95,10 +95,7 @@ impl Incident {
         if !self.pages.is_empty() {
             return self.pages.clone();
         }
-        let sent = self
-            .timeline
-            .iter()
-            .filter(|entry| entry.text.starts_with("sent to ") && entry.text.ends_with(": firing"));
+        let sent = self.timeline.iter().filter(|entry| crate::legacy_text::is_page(&entry.text));
         sent.map(|entry| (entry.at, entry.times)).collect()
     }
 }

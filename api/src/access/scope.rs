@@ -2,8 +2,7 @@
 
 use std::sync::Arc;
 
-pub(crate) use alerts::HIDDEN_RESOURCE;
-use alerts::replace_words;
+use alerts::{HIDDEN_RESOURCE, replace_words};
 
 use model::{
     Labels, Metrics, Resource, ResourceId, ResourceSpec, event::Event, health::Health,
@@ -85,6 +84,11 @@ impl AccessScope {
     /// removes its description if the resource was out of scope at that time.
     pub(crate) fn redact_event(&self, shards: &Shards, event: &mut Event) {
         self.redact_text(shards, &mut event.reason);
+        let ended = event.ended_faults.iter_mut().map(|ended| &mut ended.fault);
+        for fault in event.faults.iter_mut().chain(ended) {
+            self.redact_text(shards, &mut fault.text);
+            fault.subject.iter_mut().for_each(|subject| self.redact_text(shards, subject));
+        }
         event.suppressed_by.take_if(|(id, _)| !self.contains_id(shards, id));
         event.description.take_if(|description| !self.includes(&description.labels));
         event.decided_from = event.decided_from.take().filter(|_| self.is_all());
@@ -104,6 +108,7 @@ impl AccessScope {
         resource.state.metrics = Metrics::default();
         resource.state.suppressed_by = None;
         resource.state.diagnosis = None;
+        resource.state.faults = None;
         Some(Row { resource: Arc::new(resource), ..row.clone() })
     }
 
@@ -116,17 +121,18 @@ impl AccessScope {
         let Resource { spec, state, .. } = &*row.resource;
         let parents = spec.parents().chain(state.suppressed_by.iter().map(|(id, _)| id));
         let pending = row.resource.pending().into_iter().map(|pending| pending.reason);
-        let mut reasons = pending.chain([state.health.reason()]);
-        if parents.clone().all(in_scope)
-            && reasons.all(|reason| !self.needs_redaction(shards, &reason))
-        {
+        let ended = row.resource.ended_faults().iter().map(|ended| ended.fault.clone());
+        let faults = row.resource.faults().into_iter().chain(ended);
+        let of_faults = faults.flat_map(|fault| fault.subject.into_iter().chain([fault.text]));
+        let mut texts = pending.chain([state.health.reason()]).chain(of_faults);
+        if parents.clone().all(in_scope) && texts.all(|text| !self.needs_redaction(shards, &text)) {
             return None;
         }
         let mut resource = (*row.resource).clone();
         let spec = Arc::make_mut(&mut resource.spec);
         spec.depends_on.retain(in_scope);
         spec.depends_on_any.retain(in_scope);
-        resource.state.health.edit_reasons(|reason| self.redact_text(shards, reason));
+        resource.edit_texts(|text| self.redact_text(shards, text));
         resource.state.suppressed_by = resource.state.suppressed_by.filter(|(id, _)| in_scope(id));
         Some(Row { resource: Arc::new(resource), ..row.clone() })
     }

@@ -148,8 +148,7 @@ impl<'a> AlertFilter<'a> {
         let mut receivers: Vec<&str> = self
             .settings
             .dispatch
-            .routing
-            .matching(&alert.routing_labels())
+            .routes_of(&alert)
             .map(|route| self.receiver_name(&route.receiver))
             .collect();
         // The number of other teams' receivers is hidden, too.
@@ -197,6 +196,7 @@ pub(super) async fn alerts(
         Ok(Json(
             dispatcher
                 .alerts()
+                .filter(|(_, alert)| !alert.is_lesser())
                 .filter_map(|(fingerprint, alert)| {
                     alert_filter.view_if_matching(fingerprint, alert, &[])
                 })

@@ -77,7 +77,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_problem_lists_every_bad_field() {
-        let field = |pointer: &str| Problem { pointer: pointer.into(), detail: "is bad".into() };
+        let field = |pointer: &str| Problem::new(pointer.into(), "is bad".into());
         let error = ApiError::invalid(vec![field("/a"), field("/b")]);
         let response = render(error.into_response(), "r1");
         assert_eq!(response.headers()[CONTENT_TYPE], CONTENT);
@@ -94,7 +94,7 @@ mod tests {
 
     #[tokio::test]
     async fn field_errors_are_truncated() {
-        let field = |n: usize| Problem { pointer: format!("/{n}"), detail: "is bad".into() };
+        let field = |n: usize| Problem::new(format!("/{n}"), "is bad".into());
         let error = ApiError::invalid((0..100_000).map(field).collect());
         let problem = body(render(error.into_response(), "r1")).await;
         assert_eq!(problem["errors"].as_array().map(Vec::len), Some(100));

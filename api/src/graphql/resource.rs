@@ -3,10 +3,16 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use api_types::{
-    coverage::CoverageView, resources::metrics::MetricsView, schema::Health, uptime::TimelineView,
+    coverage::CoverageView,
+    resources::{
+        faults::{EndedFaultView, FaultView},
+        metrics::MetricsView,
+    },
+    schema::Health,
+    uptime::TimelineView,
 };
 use async_graphql::{Context, Json, Object, Result, SimpleObject};
-use model::{ResourceId, event::Event};
+use model::{ResourceId, event::Event, fault::ReasonCode};
 use raft::{Consistency, Row};
 use serde_json::Value;
 
@@ -21,7 +27,11 @@ use crate::{
     resources::{GET_RESOURCE, GET_RESOURCE_SERIES, LIST_RESOURCES, Span, find},
     state::ApiState,
     uptime::{self, GET_UPTIME},
+    view::{ended_faults, open_faults},
 };
+
+/// The length of a list of faults, for its cost. Most resources have none.
+const TYPICAL_FAULTS: usize = 3;
 
 pub(super) struct Resource(pub(super) Row);
 
@@ -39,6 +49,14 @@ struct EventView {
     health_status: Health,
     previous_status: Option<Health>,
     reason: String,
+    /// The kind of explanation in `reason`; null in events of version 0.4.0 and earlier.
+    reason_code: Option<&'static str>,
+    /// The open faults, worst first.
+    #[graphql(complexity = "report(1, TYPICAL_FAULTS, child_complexity)")]
+    faults: Vec<FaultView>,
+    /// The faults that have ended since the previous event.
+    #[graphql(complexity = "report(1, TYPICAL_FAULTS, child_complexity)")]
+    ended_faults: Vec<EndedFaultView>,
 }
 
 impl EventView {
@@ -51,6 +69,9 @@ impl EventView {
             health_status: event.status.into(),
             previous_status: event.previous.map(Health::from),
             reason: event.reason,
+            reason_code: event.reason_code.map(ReasonCode::as_str),
+            faults: event.faults.iter().map(FaultView::from).collect(),
+            ended_faults: event.ended_faults.iter().map(EndedFaultView::from).collect(),
         }
     }
 }
@@ -130,6 +151,28 @@ impl Resource {
 
     async fn reason(&self) -> String {
         self.0.resource.state.health.reason()
+    }
+
+    /// The kind of explanation in `reason`, such as `faults` or `paused`. Later versions may add values.
+    async fn reason_code(&self) -> &'static str {
+        self.0.resource.reason_code().as_str()
+    }
+
+    /// The open faults, worst first.
+    #[graphql(complexity = "report(1, TYPICAL_FAULTS, child_complexity)")]
+    async fn faults(&self) -> Vec<FaultView> {
+        open_faults(&self.0.resource)
+    }
+
+    /// The faults that ended recently, latest first.
+    #[graphql(complexity = "report(1, TYPICAL_FAULTS, child_complexity)")]
+    async fn ended_faults(&self) -> Vec<EndedFaultView> {
+        ended_faults(&self.0.resource)
+    }
+
+    /// True while the first result or report is outstanding.
+    async fn never_observed(&self) -> bool {
+        self.0.resource.is_never_observed()
     }
 
     /// The parts of the resource that are not monitored, each with the reason.

@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, HashMap};
 
 use api_types::v1;
 use model::{
-    HealthStatus, Kinds, Metrics, Millis, WallTime,
+    HealthStatus, Kinds, Metrics, Millis, Severity, WallTime,
     decode::Problem,
+    fault::{EndedFault, Ending, OpenFault},
     health::Pending,
     threshold::{Direction, Threshold},
 };
@@ -27,6 +28,10 @@ pub(super) fn resource(row: &Row, kinds: Kinds) -> v1::Resource {
         region: spec.region.clone(),
         health_status: health(row.resource.status()).into(),
         reason: state.health.reason(),
+        reason_code: row.resource.reason_code().as_str().to_owned(),
+        faults: row.resource.faults().iter().map(fault).collect(),
+        ended_faults: row.resource.ended_faults().iter().rev().map(ended_fault).collect(),
+        never_observed: row.resource.is_never_observed(),
         metrics: Some(metrics(&state.metrics)),
         last_updated: Some(timestamp(state.last_updated)),
         health_since: Some(timestamp(state.health_since)),
@@ -62,6 +67,38 @@ pub(super) fn resource(row: &Row, kinds: Kinds) -> v1::Resource {
         confirm: spec.skips_confirmation.then_some(false),
         probe_agent: spec.probe_agent.clone(),
         depends_on_any: spec.depends_on_any.iter().map(ToString::to_string).collect(),
+    }
+}
+
+fn fault(fault: &OpenFault) -> v1::Fault {
+    let severity = match fault.severity {
+        Severity::Warning => v1::fault::Severity::Warning,
+        Severity::Critical => v1::fault::Severity::Critical,
+    };
+    v1::Fault {
+        code: fault.code.clone(),
+        subject: fault.subject.clone(),
+        severity: severity.into(),
+        since: Some(timestamp(fault.since)),
+        value: fault.value,
+        limit: fault.limit,
+        text: fault.text.clone(),
+        measured: fault.is_measured,
+    }
+}
+
+fn ended_fault(ended: &EndedFault) -> v1::EndedFault {
+    let ending = match ended.how {
+        Ending::Recovered => v1::ended_fault::Ending::Recovered,
+        Ending::Removed => v1::ended_fault::Ending::Removed,
+        Ending::Moved => v1::ended_fault::Ending::Moved,
+        Ending::NoData => v1::ended_fault::Ending::NoData,
+        Ending::Dismissed => v1::ended_fault::Ending::Dismissed,
+    };
+    v1::EndedFault {
+        fault: Some(fault(&ended.fault)),
+        ending: ending.into(),
+        ended_at: Some(timestamp(ended.at)),
     }
 }
 

@@ -109,9 +109,8 @@ mod tests {
 
     #[test]
     fn error_details_are_truncated_to_fit_into_metadata() {
-        let field_error = |n: usize| model::decode::Problem {
-            pointer: format!("/{n}/{}", "p".repeat(500)),
-            detail: "d".repeat(5_000),
+        let field_error = |n: usize| {
+            model::decode::Problem::new(format!("/{n}/{}", "p".repeat(500)), "d".repeat(5_000))
         };
         let status = Status::from(ApiError::invalid((0..200).map(field_error).collect()));
         assert!(status.details().len() < 6_000, "{}", status.details().len());

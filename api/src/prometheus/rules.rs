@@ -27,7 +27,7 @@ pub(super) async fn alerts(
     let scope = api.caller().scope().team();
     let (dispatcher, _) = pager.dispatcher().await.map_err(ApiError::from)?;
     let listed = dispatcher.alerts().map(|(_, alert)| alert).filter(is_listed);
-    let visible = listed.filter(|alert| is_within(&scope, &alert.labels));
+    let visible = listed.filter(|alert| !alert.is_lesser() && is_within(&scope, &alert.labels));
     let all: Value = visible.map(|alert| alert_json(&pager.redacted(alert, &scope))).collect();
     Ok(success(&json!({"alerts": all})))
 }

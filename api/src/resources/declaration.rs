@@ -86,7 +86,7 @@ pub(crate) fn check_regions<'a>(
 ) -> Result<(), ApiError> {
     let unserved = specs.filter_map(|(pointer, spec)| {
         let detail = api.shards().region(spec.probe_region.as_ref()?).err()?;
-        Some(Problem { pointer: child(&pointer, "probe_region"), detail })
+        Some(Problem::new(child(&pointer, "probe_region"), detail))
     });
     let unserved: Vec<Problem> = unserved.collect();
     let Some(first) = unserved.first() else { return Ok(()) };

@@ -76,9 +76,11 @@ pub(crate) async fn put_resource(
     let mut view = ResourceView { ping_url, ..view };
     if let Some(configuration) = &api.hooks().configuration {
         let unmet = Box::pin(configuration.unmet_needs(&row.resource.spec)).await;
-        view.problems.extend(
-            unmet.into_iter().map(|detail| FieldView { pointer: "/check".to_owned(), detail }),
-        );
+        view.problems.extend(unmet.into_iter().map(|detail| FieldView {
+            pointer: "/check".to_owned(),
+            detail,
+            code: None,
+        }));
     }
     Ok((status, headers, Json(view)).into_response())
 }

@@ -113,7 +113,7 @@ fn decode_metrics(
         network_io_bytes_per_sec: fields.optional("network_io_bytes_per_sec", number),
         pod_count: fields.optional("pod_count", &count),
         ready_replicas: fields.optional("ready_replicas", &count),
-        extra: Default::default(),
+        ..Metrics::default()
     };
     let top_level = raw.as_object().into_iter().flatten();
     let top_level = top_level

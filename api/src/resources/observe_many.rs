@@ -145,10 +145,9 @@ async fn ingest_one(
 /// Builds the error for a batch that was rejected entirely, which a 202 would hide.
 fn all_rejected(rejected: Vec<RejectedObservation>) -> ApiError {
     let (all, first) = (rejected.len(), rejected[0].2.clone());
-    let errors = rejected.into_iter().map(|(index, _, error)| Problem {
-        pointer: format!("/{index}"),
-        detail: error.detail().to_owned(),
-    });
+    let errors = rejected
+        .into_iter()
+        .map(|(index, _, error)| Problem::new(format!("/{index}"), error.detail().to_owned()));
     let detail = format!("none of {all} observations was accepted: {}", first.detail());
     ApiError::new(first.kind(), detail).with_errors(errors.collect())
 }

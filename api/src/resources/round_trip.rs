@@ -6,9 +6,13 @@ use serde_json::{Map, Value};
 /// Keys whose names differ between a resource and its declaration.
 const RENAMED: [(&str, &str); 2] = [("resource_id", "id"), ("resource_type", "type")];
 /// Read-only keys, set by the node.
-const READ_ONLY_KEYS: [&str; 20] = [
+const READ_ONLY_KEYS: [&str; 24] = [
     "health_status",
     "reason",
+    "reason_code",
+    "faults",
+    "ended_faults",
+    "never_observed",
     "metrics",
     "last_updated",
     "health_since",

@@ -80,8 +80,7 @@ async fn gather(api: &ApiState) -> (Vec<(Key, Counts)>, Vec<String>) {
 }
 
 async fn rows_of(api: &ApiState, node: NodeId) -> Option<Vec<(Key, Counts)>> {
-    let call = api.shards().call_node(node, CALL, Vec::new(), (CALL_TIMEOUT, CALL_TIMEOUT));
-    serde_json::from_slice(&call.await.ok()?).ok()
+    CALL.call(api.shards(), node, &(), CALL_TIMEOUT).await.ok()
 }
 
 fn usage_row_view(((caller, route), counts): (Group, Counts)) -> UsageRowView {

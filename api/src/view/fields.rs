@@ -7,7 +7,7 @@ use raft::Row;
 use serde::{Serialize, Serializer, ser::SerializeMap};
 use serde_json::Value;
 
-use super::resource_view;
+use super::{open_faults, resource_view};
 
 /// Fields that change only with a declaration or a transition.
 const STABLE_FIELDS: [&str; 29] = [
@@ -42,8 +42,12 @@ const STABLE_FIELDS: [&str; 29] = [
     "depends_on_any",
 ];
 /// Fields that can also change between events.
-const VOLATILE_FIELDS: [&str; 12] = [
+const VOLATILE_FIELDS: [&str; 16] = [
     "reason",
+    "reason_code",
+    "faults",
+    "ended_faults",
+    "never_observed",
     "metrics",
     "last_updated",
     "sequence",
@@ -119,6 +123,8 @@ impl Serialize for PartView<'_> {
                 "health_status" => map.serialize_entry(name, &resource.status()),
                 "health_since" => map.serialize_entry(name, &state.health_since),
                 "reason" => map.serialize_entry(name, &state.health.reason()),
+                "reason_code" => map.serialize_entry(name, resource.reason_code().as_str()),
+                "faults" => map.serialize_entry(name, &open_faults(resource)),
                 _ => whole
                     .get_or_init(|| serde_json::json!(resource_view(self.row, self.kinds)))
                     .get(name)

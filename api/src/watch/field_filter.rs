@@ -33,7 +33,8 @@ impl FieldFilter {
         let is_update = kind == Kind::Updated;
         // Ignore the reason of a healthy resource: its wording may change with every check.
         let is_healthy = resource.status() == HealthStatus::Healthy;
-        let can_change = self.fields.volatile().any(|name| name != "reason" || !is_healthy);
+        let is_about_reason = |name| matches!(name, "reason" | "reason_code");
+        let can_change = self.fields.volatile().any(|name| !is_about_reason(name) || !is_healthy);
         if is_update && !can_change {
             return false;
         }

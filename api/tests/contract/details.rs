@@ -23,13 +23,13 @@ fn path(id: &str) -> String {
 }
 
 /// Declares a probed resource. No actors run in these tests, so nothing connects to the address.
-fn server(team: &str) -> Value {
+pub(crate) fn server(team: &str) -> Value {
     json!({"type": "DATABASE", "name": "db", "labels": {"team": team}, "interval": "1s", "timeout": "500ms",
         "stale_after": "1h", "failures": 1, "successes": 1, "check": {"tcp": {"address": "db.example:5432"}}})
 }
 
 /// Stores the result of a resource's next check, as soon as that is due.
-async fn store(shards: &Shards, id: &str, body: ReportBody) {
+pub(crate) async fn store(shards: &Shards, id: &str, body: ReportBody) {
     let id = id.parse().unwrap();
     let is_accepted = async || {
         let (row, shard) = (shards.local_resource(&id).unwrap(), shards.shard_of(&id));

@@ -126,6 +126,7 @@ pub(crate) fn as_rest(resource: &v1::Resource) -> Value {
         "name": resource.name, "namespace": resource.namespace, "cluster_id": resource.cluster_id,
         "labels": resource.labels, "region": resource.region,
         "health_status": health(resource.health_status()), "reason": resource.reason,
+        "reason_code": resource.reason_code, "faults": resource.faults.iter().map(fault).collect::<Value>(),
         "metrics": metrics(resource.metrics.as_ref().expect("metrics")),
         "last_updated": time(resource.last_updated), "health_since": time(resource.health_since),
         "sequence": resource.sequence, "incarnation": resource.incarnation,
@@ -161,9 +162,30 @@ pub(crate) fn as_rest(resource: &v1::Resource) -> Value {
     if !resource.not_monitored.is_empty() {
         displayed["not_monitored"] = json!(resource.not_monitored);
     }
+    if !resource.ended_faults.is_empty() {
+        displayed["ended_faults"] = resource.ended_faults.iter().map(ended_fault).collect();
+    }
+    if resource.never_observed {
+        displayed["never_observed"] = json!(true);
+    }
     if !resource.pending.is_empty() {
         displayed["pending"] = resource.pending.iter().map(pending).collect();
     }
+    displayed
+}
+
+fn fault(fault: &v1::Fault) -> Value {
+    let severity = fault.severity().as_str_name().trim_start_matches("SEVERITY_");
+    json!({"code": fault.code, "subject": fault.subject, "severity": severity.to_lowercase(),
+        "since": time(fault.since), "value": fault.value, "limit": fault.limit, "text": fault.text,
+        "measured": fault.measured})
+}
+
+fn ended_fault(ended: &v1::EndedFault) -> Value {
+    let ending = ended.ending().as_str_name().trim_start_matches("ENDING_");
+    let mut displayed = fault(ended.fault.as_ref().expect("a fault"));
+    displayed["ending"] = json!(ending.to_lowercase());
+    displayed["ended_at"] = time(ended.ended_at);
     displayed
 }
 

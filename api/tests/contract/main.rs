@@ -5,6 +5,7 @@ mod backup;
 mod bulk;
 mod details;
 mod errors;
+mod faults;
 mod fields;
 mod graphql;
 mod grpc;

@@ -97,6 +97,7 @@ async fn every_operation_has_an_id_and_describes_its_errors() {
 async fn resource_schema_matches_the_response() {
     let app = App::start().await;
     app.declare("svc:a", json!({})).await;
+    app.report("svc:a", "ok", json!({})).await;
     let row = app.get("/api/v1/infrastructure/resources/svc:a").await.without_ping_url();
     let description = app.get("/openapi.json").await.json();
     let schema = &description["components"]["schemas"]["InfrastructureResource"];
@@ -115,6 +116,8 @@ async fn resource_schema_matches_the_response() {
         "declared_in",
         "check_kind",
         "target",
+        "ended_faults",
+        "never_observed",
     ] {
         assert!(
             fields.remove(&sometimes.to_owned()),
@@ -122,7 +125,8 @@ async fn resource_schema_matches_the_response() {
         );
     }
     let required = schema["required"].as_array().unwrap();
-    assert_eq!(required.len(), fields.len(), "every other field is always there");
+    let absent_during_an_upgrade = ["reason_code", "faults"].len();
+    assert_eq!(required.len() + absent_during_an_upgrade, fields.len(), "the others are required");
     assert_eq!(fields, row.as_object().unwrap().keys().collect());
 }
 

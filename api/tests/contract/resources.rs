@@ -41,6 +41,8 @@ async fn resource_has_the_documented_fields() {
         "region",
         "health_status",
         "reason",
+        "reason_code",
+        "faults",
         "metrics",
         "last_updated",
         "health_since",

@@ -6,7 +6,10 @@ use serde::Deserialize;
 use serde_json::Value;
 use utoipa::ToSchema;
 
-use crate::schema::{health_status_schema, previous_health, resource_type_schema};
+use crate::{
+    resources::faults::{EndedFaultView, FaultView, reason_code_schema},
+    schema::{health_status_schema, previous_health, resource_type_schema},
+};
 
 /// A CloudEvent 1.0 in JSON format. Use `id` to detect duplicates.
 #[derive(Deserialize, ToSchema)]
@@ -66,6 +69,15 @@ pub struct EventDataView {
     pub timestamp: String,
     /// Status of the resource after the event.
     pub infrastructure_status: EventStatusView,
+    /// The kind of explanation in the reason. Absent in events of version 0.4.0 and earlier.
+    #[schema(schema_with = reason_code_schema)]
+    pub reason_code: Option<String>,
+    /// The open faults, worst first; absent if there are none.
+    #[serde(default)]
+    pub faults: Vec<FaultView>,
+    /// The faults that have ended since the previous event; absent if there are none.
+    #[serde(default)]
+    pub ended_faults: Vec<EndedFaultView>,
     /// The resource as it was declared at that time. Absent in events of version 0.2.0 and earlier.
     #[schema(nullable = false)]
     pub resource: Option<EventResourceView>,

@@ -29,6 +29,7 @@ pub mod impact;
 pub mod links;
 pub mod logs;
 pub mod maintenance;
+pub mod not_in_force;
 pub mod on_call;
 pub mod ping;
 pub mod problem;

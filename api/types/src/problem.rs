@@ -34,10 +34,17 @@ pub struct FieldView {
     pub pointer: String,
     /// Explanation of the error and of the allowed values.
     pub detail: String,
+    /// Set for errors to which a program can react: `expected_string`, `unreadable_file` or `misspelled_secret`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub code: Option<String>,
 }
 
 impl From<&model::decode::Problem> for FieldView {
     fn from(problem: &model::decode::Problem) -> Self {
-        Self { pointer: problem.pointer.clone(), detail: problem.detail.clone() }
+        Self {
+            pointer: problem.pointer.clone(),
+            detail: problem.detail.clone(),
+            code: problem.code.map(|code| code.as_str().to_owned()),
+        }
     }
 }

@@ -3,6 +3,7 @@
 pub mod declaration;
 pub mod details;
 pub mod editor;
+pub mod faults;
 pub mod metrics;
 pub mod observation;
 pub mod policy;
@@ -18,6 +19,7 @@ use utoipa::ToSchema;
 use crate::{
     problem::FieldView,
     resources::{
+        faults::{EndedFaultView, FaultView, reason_code_schema},
         metrics::MetricsView,
         policy::{FlappingView, ThresholdView},
     },
@@ -62,6 +64,22 @@ pub struct ResourceView<'a> {
     pub health_status: Cow<'a, str>,
     /// Reason for the health status.
     pub reason: String,
+    /// The kind of explanation in `reason`. Absent while a node runs version 0.4.0.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(schema_with = reason_code_schema)]
+    pub reason_code: Option<Cow<'a, str>>,
+    /// The open faults, worst first. Absent while a node runs version 0.4.0.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub faults: Option<Vec<FaultView>>,
+    /// The faults that ended recently, latest first; absent if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub ended_faults: Vec<EndedFaultView>,
+    /// True while the first result or report is outstanding; otherwise absent. `last_updated` is then the time of the
+    /// declaration.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub never_observed: Option<bool>,
     /// Latest metrics. A metric that was not measured is null.
     pub metrics: MetricsView,
     /// Time of the last accepted observation.

@@ -144,7 +144,9 @@ fn summary(RecognizedExporter { products, metrics, error, .. }: &RecognizedExpor
             format!("the product is not recognized yet, because the scrape failed: {reason}")
         }
         None if products.is_empty() => {
-            format!("no profile recognizes its {metrics} metrics, so they have no health rules")
+            format!(
+                "no profile recognizes its {metrics} metrics, so only a `probe_success` or `*_up` gives it health"
+            )
         }
         None => format!("recognized {}", products.join(" and ")),
     }

@@ -65,7 +65,7 @@ pub(super) async fn watch(client: &Client, output: &Output) -> Result<Verdict, C
 
 /// Relaying keeps both ends of a broken link reachable, so only its alert reveals it.
 async fn format_broken_links(client: &Client) -> String {
-    let filter = vec![("filter", "alertname=BellwetherLinkDown".to_owned())];
+    let filter = vec![("filter", format!("alertname={}", alerts::OwnProblem::LinkDown.name()))];
     let fetch = async {
         let response = client.get(&["api", "v2", "alerts"], &[], &filter).await?;
         decode::<Vec<AlertView>>(&response.body)

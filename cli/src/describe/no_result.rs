@@ -1,6 +1,7 @@
 //! Explains why a resource has no check result.
 
 use api_types::coverage::CoverageView;
+use model::legacy_text;
 
 use super::is_reported_by_source;
 use crate::{
@@ -24,8 +25,8 @@ pub(super) fn explain(resource: &Resource, coverage: &CoverageView) -> Option<St
         };
         let id = printable(&resource.resource_id);
         let path = format!("POST /api/v1/infrastructure/resources/{id}/observations");
-        let has_reported = resource.reason.contains("; the last report was ");
-        let state = if has_reported { "the report is overdue" } else { "has never reported" };
+        let is_new = has_never_reported(resource);
+        let state = if is_new { "has never reported" } else { "the report is overdue" };
         return Some(format!(
             "{state}; a report is expected {when}, at the ping URL or with {path}"
         ));
@@ -41,12 +42,13 @@ pub(super) fn explain(resource: &Resource, coverage: &CoverageView) -> Option<St
 
 /// Returns true for a push resource without any report. Its `last_updated` is then the time of its declaration.
 pub(super) fn has_never_reported(resource: &Resource) -> bool {
-    let reason = &resource.reason;
-    resource.check.get("push").is_some()
-        && (reason.starts_with("not checked yet")
-            || reason.ends_with("; this check has never reported")
-            // The wording of 0.2.0, and of clusters that still have such a node.
-            || reason.ends_with(", and none before"))
+    if resource.check.get("push").is_none() {
+        return false;
+    }
+    match resource.reason_code {
+        Some(_) => resource.never_observed == Some(true),
+        None => legacy_text::reasons::has_never_reported(&resource.reason),
+    }
 }
 
 fn describe_miss_reason(reason: &str, resource: &Resource) -> String {
@@ -92,12 +94,24 @@ mod tests {
             reported(&host, &missed),
             "node `n7`, which must run this host check, is unreachable"
         );
-        assert!(
-            reported(&row(json!({"push": {"ttl": "1h"}})), &missed)
-                .starts_with("has never reported")
-        );
         assert_eq!(why(&tcp, &json!({"ok": 1})), None);
         assert_eq!(why(&row(json!({"source": {"feed": "pods"}})), &none), None);
         assert_eq!(why(&json!({"health_status": "HEALTHY"}), &none), None);
+    }
+
+    #[test]
+    fn a_job_that_never_reported_is_told_from_an_overdue_one_whatever_its_report_said() {
+        let explained = |mut row: Value| {
+            row["health_status"] = json!("UNKNOWN");
+            row["check"] = json!({"push": {"ttl": "1h"}});
+            explain(&fixture(&row), &fixture(&json!({}))).unwrap()
+        };
+        let new = explained(json!({"reason_code": "overdue", "never_observed": true}));
+        assert!(new.starts_with("has never reported"), "{new}");
+        let reason = "no report for 1h; the last report was ok: tried twice, and none before";
+        let late = explained(json!({"reason_code": "overdue", "reason": reason}));
+        assert!(late.starts_with("the report is overdue"), "{late}");
+        let of_older_node = explained(json!({"reason": "not checked yet"}));
+        assert!(of_older_node.starts_with("has never reported"), "{of_older_node}");
     }
 }

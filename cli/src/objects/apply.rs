@@ -181,12 +181,16 @@ fn change_of(
 }
 
 fn problem(pointer: &str, detail: &str) -> Problem {
-    Problem { pointer: pointer.to_owned(), detail: detail.to_owned() }
+    Problem::new(pointer.to_owned(), detail.to_owned())
 }
 
 fn unreadable(kind: &Kind, mut invalid: InvalidConfig) -> CliError {
     // The reader's advice for an empty file is about resources.
-    for problem in invalid.problems.iter_mut().filter(|one| one.detail.starts_with("is empty;")) {
+    for problem in invalid
+        .problems
+        .iter_mut()
+        .filter(|one| one.code == Some(model::decode::ProblemCode::EmptyFile))
+    {
         problem.detail = format!("is empty; expected the keys of one {}", kind.noun);
     }
     CliError::Failed(invalid.to_string().trim_end().to_owned())

@@ -3,6 +3,10 @@
 use std::{collections::BTreeMap, path::PathBuf, str::FromStr};
 
 use config::applied::Draft;
+use model::{
+    decode::{Problem, ProblemCode},
+    legacy_text,
+};
 use serde_json::{Value, json};
 
 use crate::error::CliError;
@@ -132,10 +136,12 @@ pub(super) fn restore_text(
     error: &CliError,
 ) -> bool {
     let CliError::Api(rejection) = error else { return false };
-    let expects_text =
-        |detail: &str| detail.contains("expected a string") || detail.ends_with(" characters");
+    let expects_text = |problem: &&Problem| match problem.code {
+        Some(code) => code == ProblemCode::ExpectedString,
+        None => legacy_text::problems::expects_string(&problem.detail),
+    };
     let mut is_changed = false;
-    for problem in rejection.field_errors.iter().filter(|one| expects_text(&one.detail)) {
+    for problem in rejection.field_errors.iter().filter(expects_text) {
         if let Some(assignment) =
             assignments.iter().rfind(|one| one.path.json_pointer() == problem.pointer)
             && let Some(value) = settings.pointer_mut(&problem.pointer)

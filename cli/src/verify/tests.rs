@@ -51,6 +51,9 @@ impl History {
             decided_from: None,
             action: None,
             change: None,
+            faults: Vec::new(),
+            ended_faults: Vec::new(),
+            reason_code: None,
             description: None,
         };
         let cluster =

@@ -32,7 +32,7 @@ use rustls::ClientConfig;
 use tokio::time::{Instant, timeout};
 use url::{Host, Position, Url};
 
-use crate::OAuth2;
+use crate::{Failure, OAuth2};
 
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The wait for the addresses of the other family (RFC 8305, section 3).
@@ -222,15 +222,15 @@ impl HttpAccess {
     ///
     /// # Errors
     /// Like [`Self::request`], or there is no response.
-    pub async fn get(&self, first: Url, defaults: HeaderMap) -> Result<Response, String> {
+    pub async fn get(&self, first: Url, defaults: HeaderMap) -> Result<Response, Failure> {
         let mut url = first.clone();
         for _ in 0..=MAX_REDIRECTS {
-            let mut request =
-                self.anonymous(Method::GET, url.clone()).await?.headers(defaults.clone());
+            let request = self.anonymous(Method::GET, url.clone()).await;
+            let mut request = request.map_err(Failure::unreachable)?.headers(defaults.clone());
             if may_have_credentials(&first, &url) {
-                request = self.authorize(request).await?;
+                request = self.authorize(request).await.map_err(Failure::unreachable)?;
             }
-            let response = send(request).await.map_err(describe_chain)?;
+            let response = send(request).await.map_err(Failure::of_request)?;
             if let (Some(Auth::OAuth2(oauth2)), StatusCode::UNAUTHORIZED) =
                 (&self.auth, response.status())
             {
@@ -241,7 +241,7 @@ impl HttpAccess {
                 None => return Ok(response),
             }
         }
-        Err(format!("stopped after {MAX_REDIRECTS} redirects"))
+        Err(Failure::unreachable(format!("stopped after {MAX_REDIRECTS} redirects")))
     }
 
     async fn authorize(&self, request: RequestBuilder) -> Result<RequestBuilder, String> {

@@ -1,7 +1,7 @@
 //! Reads responses, and describes failures without credentials.
 
 use client::http::{Redactor, describe_chain, read_body};
-use model::redact::REDACTED;
+use model::{attempt::Attempt, redact::REDACTED};
 use reqwest::Response;
 use serde::{Deserialize, Serialize};
 use url::Url;
@@ -12,12 +12,37 @@ const MAX_ERROR_BYTES: usize = 8 * 1_024;
 /// The reason that a request failed.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum Failure {
-    /// The node's network, resolver or credentials may be at fault, so another node tries.
+    /// The node's network, resolver or credentials may be at fault, so another node tries. Has the attempt if the
+    /// connection failed, unless the failure is from a 0.4.0 node.
     #[error("{0}")]
-    Unreachable(String),
+    Unreachable(String, Option<Attempt>),
     /// The server or the configuration is at fault.
     #[error("{0}")]
     Final(String),
+}
+
+impl Failure {
+    /// Creates a failure that another node may not have, without a typed cause.
+    #[must_use]
+    pub fn unreachable(reason: String) -> Self {
+        Self::Unreachable(reason, None)
+    }
+
+    /// Creates the failure of a request that got no complete response.
+    #[must_use]
+    pub fn of_request(error: reqwest::Error) -> Self {
+        let attempt = client::http::attempt(&error);
+        Self::Unreachable(describe_chain(error), Some(attempt))
+    }
+
+    /// Returns the attempt, if the connection failed.
+    #[must_use]
+    pub fn attempt(&self) -> Option<Attempt> {
+        match self {
+            Self::Unreachable(_, attempt) => *attempt,
+            Self::Final(_) => None,
+        }
+    }
 }
 
 /// Describes an error response by its status and the start of its body, without the credentials that

@@ -8,8 +8,11 @@ use std::{
     time::{Duration, Instant},
 };
 
-use client::http::{describe_chain, read_body};
-use model::{Millis, WallTime};
+use client::http::read_body;
+use model::{
+    Millis, WallTime,
+    attempt::{Attempt, Cause, Phase},
+};
 use reqwest::{
     Response,
     header::{ACCEPT, ACCEPT_ENCODING, CONTENT_ENCODING, CONTENT_TYPE, HeaderMap, HeaderName},
@@ -103,6 +106,9 @@ pub struct AgentScrape {
     pub duration: Duration,
     /// The page, or the reason why the target is down.
     pub page: Result<Page, String>,
+    /// The attempt, if the connection failed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub attempt: Option<Attempt>,
 }
 
 /// Returns the wait from `now` until the next time that is about `phase` after a multiple of the interval.
@@ -126,16 +132,19 @@ impl PageRequest {
         let url = self.url.parse().map_err(|error| {
             Failure::Final(format!("the address of the target is not a valid URL: {error}"))
         })?;
-        let late = |_| Failure::Unreachable(format!("no response within {}", self.timeout));
+        let late = |phase| {
+            let attempt = Attempt::new(phase, Cause::TimedOut);
+            Failure::Unreachable(format!("no response within {}", self.timeout), Some(attempt))
+        };
         let limit = self.timeout.as_duration();
         let began = Instant::now();
         let response = timeout(limit, Box::pin(access.get(url, self.headers()))).await;
-        let response = response.map_err(late)?.map_err(Failure::Unreachable)?;
+        let response = response.map_err(|_| late(Phase::Waiting))??;
         let used = began.elapsed();
         let permit = Arc::clone(body_reads).acquire_owned().await.ok();
         let resumed = Instant::now();
-        let page =
-            timeout(limit.saturating_sub(used), self.read(response)).await.map_err(late)??;
+        let page = timeout(limit.saturating_sub(used), self.read(response)).await;
+        let page = page.map_err(|_| late(Phase::Body))??;
         Ok(Fetched { page, duration: used + resumed.elapsed(), permit })
     }
 
@@ -155,7 +164,7 @@ impl PageRequest {
         }
         let max = self.max_bytes.min(MAX_RESPONSE_BYTES);
         let body = read_body(&mut response, max).await;
-        let body = body.map_err(|error| Failure::Unreachable(describe_chain(error)))?;
+        let body = body.map_err(Failure::of_request)?;
         let header = |name: HeaderName| response.headers().get(name)?.to_str().ok();
         let encoding = header(CONTENT_ENCODING).unwrap_or_default();
         Ok(Page {

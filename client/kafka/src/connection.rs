@@ -136,9 +136,10 @@ async fn dial(
 }
 
 fn unavailable(address: &str, error: ProbeError) -> Error {
+    let attempt = Some(Box::new(error.attempt()));
     // The TLS client names the key that checks use.
     let problem = error.into_detail().replace("client_cert_file", "tls.cert_file and tls.key_file");
-    Error::new(ErrorKind::Unavailable, address, problem, CHECK_LISTENER)
+    Error { attempt, ..Error::new(ErrorKind::Unavailable, address, problem, CHECK_LISTENER) }
 }
 
 fn encode<R: Request>(request: &R, version: i16, correlation_id: i32) -> Result<BytesMut, String> {

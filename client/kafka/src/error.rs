@@ -3,6 +3,7 @@
 use std::fmt::Display;
 
 use kafka_protocol::ResponseError;
+use model::attempt::Attempt;
 
 /// Maximum length of a broker's own message in an error, in characters.
 const MAX_MESSAGE_CHARS: usize = 300;
@@ -20,6 +21,8 @@ pub struct Error {
     pub problem: String,
     /// The fix, for the operator.
     pub remedy: &'static str,
+    /// The attempt, if the error is from the connection and not from a broker's response.
+    pub attempt: Option<Box<Attempt>>,
 }
 
 /// The classes of [`Error`].
@@ -44,7 +47,8 @@ impl Error {
         problem: impl Display,
         remedy: &'static str,
     ) -> Self {
-        Self { kind, location: location.to_string(), problem: problem.to_string(), remedy }
+        let location = location.to_string();
+        Self { kind, location, problem: problem.to_string(), remedy, attempt: None }
     }
 
     /// Creates the error for a response that violates the protocol.

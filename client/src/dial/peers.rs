@@ -90,7 +90,7 @@ impl Peers<'_> {
 
     /// Returns the error to report when no address remains. `tried` is the error from the attempts made, if any.
     pub fn exhausted(self, tried: Option<ProbeError>) -> ProbeError {
-        let without = || ProbeError::failed(format!("{} has no address", self.endpoint.host));
+        let without = || ProbeError::no_address(format!("{} has no address", self.endpoint.host));
         tried.or(self.first_skipped).unwrap_or_else(without)
     }
 }

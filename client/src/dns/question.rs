@@ -90,11 +90,11 @@ impl Question {
         let work = self.send_udp(server, retransmit_after, &mut ignored);
         let answer = match budget.run(work, silent).await {
             Err(_) if ignored > 0 && budget.remaining().is_zero() => {
-                return Err(ProbeError::failed(format!(
-                    "timed out {} ({server}); {ignored} datagrams that did not answer the \
-                     question were ignored",
-                    Phase::Waiting
-                )));
+                return Err(silent().map_reason(|reason| {
+                    format!(
+                        "{reason}; {ignored} datagrams that did not answer the question were ignored"
+                    )
+                }));
             }
             other => other?,
         };
@@ -148,10 +148,10 @@ impl Question {
 
     async fn send_tcp(&self, server: SocketAddr) -> Result<Message, ProbeError> {
         let broken = |error: io::Error| match ProbeError::io(&error, Phase::Waiting, server) {
-            ProbeError::Failed { reason, .. } if !self.tcp_only => ProbeError::failed(format!(
-                "the answer was truncated and the retry over TCP failed: {reason}"
-            )),
-            other => other,
+            error if self.tcp_only => error,
+            error => error.map_reason(|reason| {
+                format!("the answer was truncated and the retry over TCP failed: {reason}")
+            }),
         };
         let mut stream = TcpStream::connect(server).await.map_err(broken)?;
         let length = u16::try_from(self.bytes.len()).unwrap_or(u16::MAX);

@@ -85,10 +85,11 @@ async fn semantics_4_negative_answer_is_a_failure_and_a_server_error_is_a_miss()
         ("gone.example", "NXDOMAIN: gone.example does not exist"),
         ("müller.example", "NXDOMAIN: müller.example does not exist"),
         ("empty.example", "empty.example has no address"),
-        ("a b", "a b is not a valid DNS name"),
     ] {
-        assert_eq!(resolve(&resolver, name).await, Err(ProbeError::failed(reason)));
+        assert_eq!(resolve(&resolver, name).await, Err(ProbeError::no_address(reason)));
     }
+    let invalid = ProbeError::failed("a b is not a valid DNS name");
+    assert_eq!(resolve(&resolver, "a b").await, Err(invalid));
     assert!(is_miss(&resolve(&resolver, "broken.example").await));
     assert!(is_miss(&resolve(&resolver, "half.example").await));
 }
@@ -106,7 +107,7 @@ async fn semantics_4_a_broken_candidate_is_not_hidden_by_the_search_list() {
     assert_eq!(resolve(&resolver, "db").await, found(&["127.0.0.9"]));
     assert_eq!(
         resolve(&resolver, "db.").await,
-        Err(ProbeError::failed("NXDOMAIN: db. does not exist"))
+        Err(ProbeError::no_address("NXDOMAIN: db. does not exist"))
     );
 }
 
@@ -176,7 +177,7 @@ async fn fallback_nxdomain_is_trusted_once_the_primary_is_unresponsive() {
         };
         tokio::time::timeout(TEST_TIMEOUT, polling)
     };
-    until(Err(ProbeError::failed("NXDOMAIN: db.example does not exist")))
+    until(Err(ProbeError::no_address("NXDOMAIN: db.example does not exist")))
         .await
         .expect("the first server is marked unresponsive");
     silent.store(false, std::sync::atomic::Ordering::Relaxed);

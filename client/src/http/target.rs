@@ -5,7 +5,11 @@
 
 use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 
-use model::{Miss, spec::Origin};
+use model::{
+    Miss,
+    attempt::{Attempt, Cause},
+    spec::Origin,
+};
 use reqwest::{
     Method, RequestBuilder, Url,
     dns::{Addrs, Name, Resolve, Resolving},
@@ -16,7 +20,7 @@ use super::{Builder, Proxy, describe};
 use crate::{
     Budget, Client, Phase, ProbeError,
     dial::{Endpoint, Host},
-    error::cause,
+    error::{cause, chain, unreached},
     timings::Timings,
 };
 
@@ -106,8 +110,30 @@ pub fn probe_error(error: reqwest::Error) -> ProbeError {
         Some((cause, url)) => {
             ProbeError::io(cause, Phase::Connecting, url.origin().ascii_serialization())
         }
-        None => ProbeError::failed(describe(error)),
+        None => ProbeError::of(attempt(&error), describe(error)),
     }
+}
+
+/// Returns the attempt behind a failed request of any client.
+#[must_use]
+pub fn attempt(error: &reqwest::Error) -> Attempt {
+    if let Some(ResolveError(error)) = cause(error) {
+        return error.attempt();
+    }
+    let phase = if error.is_connect() { Phase::Connecting } else { Phase::Waiting };
+    let origin = error.url().map(|url| url.origin().ascii_serialization()).unwrap_or_default();
+    let mut io_errors = chain(error).filter_map(|error| error.downcast_ref::<io::Error>());
+    if let Some(of_socket) = io_errors.find(|error| error.raw_os_error().is_some()) {
+        return ProbeError::io(of_socket, phase, origin).attempt();
+    }
+    let (phase, cause) = match error {
+        // The system's resolver reports an unknown name and its own failure with the same type.
+        _ if error.is_dns() => (Phase::Resolving, Cause::NoAddress),
+        _ if error.is_timeout() => (phase, Cause::TimedOut),
+        _ if cause::<rustls::Error>(error).is_some() => (Phase::Handshake, Cause::BadResponse),
+        _ => (phase, Cause::Closed),
+    };
+    unreached(phase, cause, origin)
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -223,7 +249,8 @@ mod tests {
         let closed = tokio::net::TcpSocket::new_v4().unwrap();
         closed.bind(([127, 0, 0, 1], 0).into()).unwrap();
         let url = format!("http://{}", closed.local_addr().unwrap());
-        let expected = ProbeError::failed(format!("connection refused by {url}"));
+        let reason = format!("connection refused by {url}");
+        let expected = ProbeError::unreached(Phase::Connecting, Cause::Refused, &url, reason);
         assert_eq!(status(&node(&[]), Origin::Config, &url).await, Err(expected));
     }
 }

@@ -108,10 +108,10 @@ impl Connection {
 
     /// A TLS port drops a connection that starts in plain text.
     fn with_tls_hint(&self, error: ProbeError) -> ProbeError {
-        if self.has_replied || self.peer.is_secured() || !error.is_failure() {
+        if self.has_replied || self.peer.is_secured() {
             return error;
         }
-        ProbeError::failed(format!("{}; if it requires TLS, set `tls: true`", error.into_detail()))
+        error.map_reason(|reason| format!("{reason}; if it requires TLS, set `tls: true`"))
     }
 
     /// Returns the error for a reply that Redis would not send.

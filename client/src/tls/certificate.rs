@@ -2,7 +2,7 @@
 
 use std::{
     net::{IpAddr, Ipv4Addr, Ipv6Addr},
-    time::{Duration, SystemTime, UNIX_EPOCH},
+    time::{Duration, UNIX_EPOCH},
 };
 
 use model::{Outcome, WallTime};
@@ -11,6 +11,8 @@ use x509_parser::{
     prelude::{FromDer, GeneralName, X509Certificate},
     x509::X509Name,
 };
+
+use crate::clock;
 
 const SECONDS_PER_DAY: f64 = 86_400.0;
 
@@ -46,7 +48,7 @@ impl Expiry {
 
     /// Returns the days until expiry; negative once it has expired.
     pub fn days_left(&self) -> f64 {
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+        let now = clock::precise_now().duration_since(UNIX_EPOCH).unwrap_or_default();
         #[expect(clippy::cast_precision_loss, reason = "seconds of a date are far below 2^53")]
         let end = self.at as f64;
         (end - now.as_secs_f64()) / SECONDS_PER_DAY
@@ -164,7 +166,7 @@ mod tests {
     use super::*;
 
     fn in_days(days: f64) -> Expiry {
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("the clock is right");
+        let now = UNIX_EPOCH.elapsed().expect("the clock is right");
         #[expect(clippy::cast_possible_truncation, reason = "seconds of a date fit")]
         let at = (now.as_secs_f64() + days * SECONDS_PER_DAY) as i64;
         Expiry { at, issuer: None }

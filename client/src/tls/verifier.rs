@@ -16,6 +16,7 @@ use super::{
     certificate::{self, Expiry},
     verified::VerifiedChains,
 };
+use crate::clock;
 
 /// Maximum number of alternative paths to a CA that are tried. Few certificates have even two.
 const MAX_PATHS: usize = 4;
@@ -82,7 +83,7 @@ impl ChainVerifier {
         name: &ServerName<'_>,
     ) -> Result<Expiry, Error> {
         let verify = || self.verify_uncached(chain, name);
-        self.verified.get_or_verify(chain, name, UnixTime::now(), verify)
+        self.verified.get_or_verify(chain, name, now(), verify)
     }
 
     fn verify_uncached(
@@ -102,7 +103,7 @@ impl ChainVerifier {
                 .verify_for_usage(algorithms, anchors, others, time, usage, None, allowed)
                 .map(|path| self.path_expiry(leaf, &path))
         };
-        let mut end = verify_path(UnixTime::now(), None)?;
+        let mut end = verify_path(now(), None)?;
         certificate.verify_is_valid_for_subject_name(name)?;
         // With a cross-signed CA, the chain stays valid after the first path expires.
         for _ in 0..MAX_PATHS.min(others.len() + 1) {
@@ -137,6 +138,11 @@ impl ChainVerifier {
     }
 }
 
+/// Returns the cluster's time, so that a wrong clock on this machine makes no certificate invalid.
+fn now() -> UnixTime {
+    UnixTime::since_unix_epoch(Duration::from_millis(clock::now().0.unsigned_abs()))
+}
+
 fn authority(certificate: &CertificateDer<'static>) -> Option<(Expiry, TrustAnchor<'static>)> {
     let anchor = anchor_from_trusted_cert(certificate).ok()?.to_owned();
     Some((Expiry::of_issuer(certificate).unwrap_or(Expiry::NEVER), anchor))
@@ -146,7 +152,7 @@ fn authority(certificate: &CertificateDer<'static>) -> Option<(Expiry, TrustAnch
 /// marked as a CA, as with `openssl req -x509`, or is of version 1, and webpki accepts neither for a server.
 fn verify_pinned(leaf: &CertificateDer<'_>, name: &ServerName<'_>) -> Result<Expiry, Error> {
     let read = certificate::read(leaf).ok_or(Error::BadDer)?;
-    let (time, dates) = (UnixTime::now(), read.validity());
+    let (time, dates) = (now(), read.validity());
     let at = |date: i64| {
         UnixTime::since_unix_epoch(Duration::from_secs(u64::try_from(date).unwrap_or(0)))
     };

@@ -170,8 +170,7 @@ mod tests {
             draft.document(),
             &json!({"alerts": {"rule_groups": [{"name": "a"}, {"name": "b"}]}})
         );
-        let problem =
-            Problem { pointer: "/alerts/rule_groups/1/name".into(), detail: "bad".into() };
+        let problem = Problem::new("/alerts/rule_groups/1/name".into(), "bad".into());
         assert!(draft.locate(vec![problem]).to_string().contains("b.yml:3"));
 
         write("main.yaml", "alerts: {rule_files: ['*.rules']}");

@@ -36,7 +36,7 @@ pub(crate) fn locate(sources: &Sources, tree: &Tree, problems: Vec<Problem>) -> 
         let detail = format!("{} (see the template `{name}`, {place})", problem.detail);
         let key = tree.locations.find(&problem.pointer).key;
         let resource = tree.locations.find(&resource_of(&problem.pointer)).location;
-        located.push(ConfigProblem::at(sources, resource, key, detail));
+        located.push(ConfigProblem::at(sources, resource, key, detail).with_code(problem.code));
     }
     for (at, count) in repeated.into_values().filter(|(_, count)| *count > 1) {
         let more = count - 1;

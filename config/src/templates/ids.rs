@@ -38,7 +38,7 @@ pub(super) fn disambiguate(
         let detail = format!(
             "gets the id `{id}`, because another resource has `{taken}`; write `id: {id}` to keep it even if the other one is removed"
         );
-        notes.push(Problem { pointer: format!("/resources/{n}"), detail });
+        notes.push(Problem::new(format!("/resources/{n}"), detail));
         if let (Value::Object(map), Children::Map(child_locations)) =
             (value, &mut locations.children)
         {

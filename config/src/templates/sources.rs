@@ -30,7 +30,7 @@ impl Templates {
                 match self.apply(template, place, budget) {
                     Ok(()) => problems
                         .extend(target::move_into_check(self.kinds, template, place, &pointer)),
-                    Err(detail) => problems.push(Problem { pointer, detail }),
+                    Err(detail) => problems.push(Problem::new(pointer, detail)),
                 }
             }
         }

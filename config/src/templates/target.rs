@@ -54,8 +54,7 @@ pub(super) fn move_into_check(
     for (key, kinds) in all.targets() {
         let Some(target) = map.remove(key).filter(|target| !target.is_null()) else { continue };
         let hint = database_hint(key, &target, map);
-        problems
-            .extend(hint.map(|hint| Problem { pointer: child(pointer, key), detail: hint.into() }));
+        problems.extend(hint.map(|hint| Problem::new(child(pointer, key), hint.into())));
         let location =
             child_locations.get(key).map_or(locations.location, |locations| locations.location);
         if map.get("check").is_none_or(Value::is_null) {
@@ -80,7 +79,7 @@ pub(super) fn move_into_check(
             if key == "host" && has_address(all, &found) {
                 detail.push_str("; use `address`, such as `address: db.example:5432`");
             }
-            problems.push(Problem { pointer: child(pointer, key), detail });
+            problems.push(Problem::new(child(pointer, key), detail));
             continue;
         };
         let (Some(children), Some(locations)) =

@@ -28,7 +28,7 @@ pub(super) fn expand(tree: &mut Tree, notes: &Problems) -> Vec<Problem> {
                     notes.report(pointer, AMBIGUOUS_USER);
                 }
                 Ok(()) => {}
-                Err(detail) => problems.push(Problem { pointer, detail }),
+                Err(detail) => problems.push(Problem::new(pointer, detail)),
             }
         }
     }

@@ -4,10 +4,12 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Health, HealthStatus};
+use super::{Health, HealthStatus, thresholds::UNMEASURED_NOTE};
 use crate::{
     Metrics, Millis, Outcome, Policy, Resource, ShardTime, WallTime,
+    fault::{FAULT_RULES, MAX_UNMEASURED},
     observation::{Cause, Fault, SourceObservation},
+    threshold::ThresholdState,
 };
 
 /// Tolerance for clock skew and delays in a fault's start time.
@@ -28,16 +30,59 @@ struct TrackedFault {
     fault: Fault,
     /// The fault's duration when it was last observed.
     lasted: Millis,
+    /// The time of that observation. For an unmeasured fault, it is the first such observation.
     seen: ShardTime,
     /// The number of its steps that have been reached.
     reached: usize,
 }
 
+/// An active fault, independent of its wording: its name, subject and status, and whether it is unmeasured.
+pub(super) type Problem = (Box<str>, Option<String>, HealthStatus, bool);
+
 impl TrackedFault {
     fn of(error: Fault, previous: &[Self], now: ShardTime) -> Self {
-        let known = previous.iter().find(|tracked| tracked.fault.name == error.name);
+        let about = |subject| {
+            previous.iter().find(|it| it.fault.name == error.name && it.fault.subject() == subject)
+        };
+        // Version 0.4.0 stores one fault for all subjects of a name.
+        let known = about(error.subject()).or_else(|| about(None));
+        if error.is_unmeasured() && !error.is_suspended() {
+            return Self::unmeasured(error, known, now);
+        }
+        let known = known.filter(|known| known.has_timer());
         let lasted = known.map_or(error.lasted, |known| known.lasted_by(now).max(error.lasted));
         Self { fault: error, lasted, seen: now, reached: 0 }
+    }
+
+    /// Returns false if the fault has ended, or lost its measurements while it was pending.
+    fn has_timer(&self) -> bool {
+        let is_running = !self.fault.is_unmeasured() || self.fault.is_suspended();
+        self.fault.ending().is_none() && (is_running || self.reached > 0)
+    }
+
+    /// Keeps a fault at the status that it had when it was last measured.
+    fn unmeasured(error: Fault, known: Option<&Self>, now: ShardTime) -> Self {
+        let Some(known) = known else {
+            return Self { fault: error, lasted: Millis(0), seen: now, reached: 0 };
+        };
+        let lasted = known.lasted_by(now);
+        if known.fault.is_suspended() {
+            let reached = error.steps.iter().take_while(|step| step.after <= lasted).count();
+            return Self { fault: error, lasted, seen: now, reached };
+        }
+        if known.fault.steps.is_empty() {
+            return Self { fault: error, lasted, seen: now, reached: 0 };
+        }
+        let fault = Fault { steps: known.fault.steps.clone(), ..error };
+        if known.fault.is_unmeasured() {
+            return Self { fault, ..known.clone() };
+        }
+        Self { fault, lasted, seen: now, reached: known.reached }
+    }
+
+    /// Returns the time at which an unmeasured fault loses its status.
+    fn expiry(&self) -> Option<ShardTime> {
+        (self.fault.is_unmeasured() && self.reached > 0).then(|| self.seen.plus(MAX_UNMEASURED))
     }
 
     fn lasted_by(&self, now: ShardTime) -> Millis {
@@ -46,11 +91,22 @@ impl TrackedFault {
 
     /// Returns true if `fault` is the same fault and did not start much earlier than recorded.
     fn is(&self, error: &Fault, now: ShardTime) -> bool {
+        if error.is_unmeasured() {
+            return self.fault.is_unmeasured()
+                && self.fault.is_suspended() == error.is_suspended()
+                && (&self.fault.name, self.fault.subject()) == (&error.name, error.subject());
+        }
         let known = Millis(self.lasted_by(now).0.saturating_add(START_TOLERANCE.0));
         self.fault.same_as(error) && error.lasted <= known
     }
 
     fn advance(&mut self, now: ShardTime) {
+        if self.fault.is_unmeasured() {
+            if self.expiry().is_some_and(|at| at <= now) {
+                self.reached = 0;
+            }
+            return;
+        }
         let lasted = self.lasted_by(now);
         self.reached = self.fault.steps.iter().take_while(|step| step.after <= lasted).count();
     }
@@ -63,7 +119,7 @@ impl TrackedFault {
 
     /// Returns the time and status of the fault's next step.
     fn next(&self) -> Option<(ShardTime, HealthStatus)> {
-        let step = self.fault.steps.get(self.reached)?;
+        let step = self.fault.steps.get(self.reached).filter(|_| !self.fault.is_unmeasured())?;
         let left = Millis(step.after.0.saturating_sub(self.lasted.0));
         Some((self.seen.plus(left), step.status))
     }
@@ -82,12 +138,17 @@ impl ObservedFaults {
     }
 
     /// Returns the faults that affect the status, worst first.
-    fn active(&self) -> Vec<(HealthStatus, &Fault)> {
+    pub(super) fn active(&self) -> Vec<(HealthStatus, &Fault)> {
         let active = self.faults.iter().filter_map(|one| Some((one.status()?, &one.fault)));
         let mut active: Vec<_> =
             active.filter(|(status, _)| *status != HealthStatus::Healthy).collect();
         active.sort_by_key(|(status, _)| std::cmp::Reverse(rank(*status)));
         active
+    }
+
+    /// Returns the fault with this name and subject, whether or not it is active.
+    pub(super) fn find(&self, id: (&str, Option<&str>)) -> Option<&Fault> {
+        self.faults.iter().map(|tracked| &tracked.fault).find(|fault| fault.id() == id)
     }
 
     /// Returns the combined status of all faults.
@@ -106,14 +167,24 @@ impl ObservedFaults {
     /// Returns the distinct reasons, worst first.
     pub(super) fn reasons(&self) -> impl Iterator<Item = String> {
         let mut listed = BTreeSet::new();
-        let reasons = self.active().into_iter().map(|(_, error)| error.reason.clone());
+        let reasons = self.active().into_iter().map(|(_, error)| {
+            let note = if error.is_unmeasured() { UNMEASURED_NOTE } else { "" };
+            format!("{}{note}", error.reason)
+        });
         reasons.filter(move |reason| listed.insert(reason.clone()))
     }
 
-    /// Returns the name and status of each active fault, independent of its wording.
-    pub(super) fn problems(&self) -> Vec<(Box<str>, HealthStatus)> {
-        self.active().into_iter().map(|(status, error)| (error.name.clone(), status)).collect()
+    pub(super) fn problems(&self) -> Vec<Problem> {
+        let problem = |(status, error): (HealthStatus, &Fault)| {
+            (error.name.clone(), error.subject().map(str::to_owned), status, error.is_unmeasured())
+        };
+        self.active().into_iter().map(problem).collect()
     }
+}
+
+/// Returns the time at which a threshold that has no values loses its level.
+fn expiry(state: &ThresholdState) -> Option<ShardTime> {
+    state.seen.filter(|_| state.is_unmeasured()).map(|at| at.plus(MAX_UNMEASURED))
 }
 
 /// Ranks a status by severity, for combining concurrent statuses.
@@ -134,6 +205,19 @@ impl Resource {
         let state = &self.state;
         let now = state.heard.plus(now.since(state.last_updated));
         state.metrics == observation.metrics && state.health.matches_observation(observation, now)
+    }
+
+    /// Returns a copy for an agent that knows only this rules version.
+    #[must_use]
+    pub fn for_rules(&self, rules: u32) -> Self {
+        let mut copy = self.clone();
+        if rules < FAULT_RULES {
+            copy.state.metrics.facts = None;
+            for tracked in copy.state.health.seen.iter_mut().flat_map(|seen| &mut seen.faults) {
+                tracked.fault.detail = None;
+            }
+        }
+        copy
     }
 }
 
@@ -166,6 +250,15 @@ impl Health {
         observation: &SourceObservation,
     ) {
         let observed_faults = ObservedFaults::after(self.seen.as_deref(), observation, now);
+        // A stopped container has no metrics by nature, and must not stay CRITICAL for its last ones.
+        let is_stopped = |fault: &Fault| {
+            fault.steps.first().is_some_and(|step| step.status == HealthStatus::Maintenance)
+        };
+        if self.tracks_faults() && observation.faults.iter().any(is_stopped) {
+            self.thresholds.retain(|name, state| {
+                state.level.is_none() || observation.metrics.get(name).is_some()
+            });
+        }
         self.seen = Some(Box::new(observed_faults));
         let gone = self.evaluate_thresholds(policy, now, &observation.metrics);
         self.evaluate_faults(policy, now, &observation.metrics, gone);
@@ -174,8 +267,33 @@ impl Health {
     /// Handles an unchanged observation: hold times advance, and a stale resource becomes known again.
     pub(super) fn apply_unchanged(&mut self, policy: &Policy, now: ShardTime) {
         if self.seen.is_some() {
+            let is_over = |state: &ThresholdState| expiry(state).is_some_and(|at| at <= now);
+            if self.tracks_faults() {
+                self.thresholds.retain(|_, state| !is_over(state));
+            }
             self.evaluate_faults(policy, now, &Metrics::default(), Vec::new());
         }
+    }
+
+    /// Ends a fault that cannot be measured. Should its subject return with the fault, it opens again.
+    pub(super) fn dismiss(&mut self, policy: &Policy, now: ShardTime, id: (&str, Option<&str>)) {
+        if let Some(state) = self.thresholds.get_mut(id.0).filter(|state| state.is_unmeasured()) {
+            *state = ThresholdState::default();
+        }
+        let tracked = self.seen.iter_mut().flat_map(|seen| &mut seen.faults);
+        for tracked in tracked.filter(|tracked| tracked.fault.id() == id) {
+            tracked.fault = tracked.fault.clone().unmeasured();
+            tracked.reached = 0;
+        }
+        if self.mute {
+            return;
+        }
+        if self.seen.is_some() {
+            return self.evaluate_faults(policy, now, &Metrics::default(), Vec::new());
+        }
+        let raw = self.raw_condition();
+        self.beneath = self.flaps.settle(policy.flapping, now, raw);
+        self.reason = self.explain(policy, &Metrics::default(), raw, Vec::new());
     }
 
     fn evaluate_faults(
@@ -207,7 +325,10 @@ impl Health {
         if self.mute {
             return Some(ShardTime(0));
         }
-        observed_faults.pending().map(|(at, ..)| at).min()
+        let of_source = observed_faults.faults.iter().filter_map(TrackedFault::expiry);
+        let of_limits =
+            self.thresholds.values().filter(|_| self.tracks_faults()).filter_map(expiry);
+        observed_faults.pending().map(|(at, ..)| at).chain(of_source).chain(of_limits).min()
     }
 
     /// Returns true if this equals the last observation and the resource has not been stale since.
@@ -234,14 +355,26 @@ impl Health {
         if follow && !by_limits && !self.mute { first.because.as_ref() } else { None }
     }
 
+    /// Iterates over the faults of the last observation, including those that have no effect.
+    pub fn reported_faults(&self) -> impl Iterator<Item = &Fault> {
+        self.seen.iter().flat_map(|seen| &seen.faults).map(|tracked| &tracked.fault)
+    }
+
+    /// Returns true if the source's fault with this name and subject causes a status.
+    #[must_use]
+    pub fn is_open(&self, name: &str, subject: Option<&str>) -> bool {
+        let mut active = self.seen.iter().flat_map(|seen| seen.active());
+        active.any(|(_, fault)| &*fault.name == name && fault.subject() == subject)
+    }
+
     /// Returns the names of the faults in the last observation, including those that have no effect yet.
     pub fn fault_names(&self) -> impl Iterator<Item = &str> {
-        self.seen.iter().flat_map(|seen| &seen.faults).map(|tracked| &*tracked.fault.name)
+        self.reported_faults().map(|fault| &*fault.name)
     }
 
     /// Returns the parts that the last observation listed as not monitored.
     pub(crate) fn not_monitored(&self) -> impl Iterator<Item = &str> {
-        let faults = self.seen.iter().flat_map(|seen| &seen.faults).map(|tracked| &tracked.fault);
+        let faults = self.reported_faults();
         faults.filter(|fault| fault.is_not_monitored()).map(|fault| fault.reason.as_str())
     }
 
@@ -264,112 +397,4 @@ impl Health {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::{ResourceId, health::Input};
-
-    fn policy() -> Policy {
-        Policy {
-            failures: 1,
-            successes: 1,
-            stale_after: Millis::from_secs(60),
-            thresholds: Default::default(),
-            flapping: None,
-        }
-    }
-
-    fn at(minute: u64) -> ShardTime {
-        ShardTime(minute * 60_000)
-    }
-
-    fn minutes(minutes: u64) -> Millis {
-        Millis(minutes * 60_000)
-    }
-
-    fn health(steps: &[(u64, Input)]) -> Health {
-        let mut health = Health::with_rules(crate::health::RULES);
-        for (minute, input) in steps {
-            health.observe(&policy(), at(*minute), input);
-        }
-        health
-    }
-
-    fn silent_node() -> Fault {
-        let steps = Fault::new("ready", "silent").warning(Millis(0));
-        steps.critical(minutes(5))
-    }
-
-    fn seen(error: Fault) -> Input {
-        Input::Seen(SourceObservation::default().with(error))
-    }
-
-    #[test]
-    fn a_fault_counts_once_it_has_lasted_however_it_is_worded() {
-        let pull = |reason: &str| seen(Fault::new("image", reason).warning(minutes(5)));
-        let one = health(&[(0, pull("ErrImagePull")), (3, pull("ImagePullBackOff"))]);
-        assert_eq!((one.status(), one.next_step()), (HealthStatus::Healthy, Some(at(5))));
-        let later = health(&[(0, pull("a")), (3, pull("b")), (5, Input::Still)]);
-        assert_eq!((later.status(), later.reason().as_str()), (HealthStatus::Warning, "b"));
-        assert_eq!(later.next_step(), None);
-    }
-
-    #[test]
-    fn fault_duration_before_the_first_observation_counts() {
-        let old = health(&[(60, seen(silent_node().lasting(minutes(7))))]);
-        assert_eq!(old.status(), HealthStatus::Critical);
-        let new_shard = health(&[(0, seen(silent_node().lasting(minutes(7))))]);
-        assert_eq!(
-            new_shard.status(),
-            HealthStatus::Critical,
-            "the shard is younger than the fault"
-        );
-        let young = health(&[(60, seen(silent_node().lasting(minutes(2))))]);
-        assert_eq!((young.status(), young.next_step()), (HealthStatus::Warning, Some(at(63))));
-    }
-
-    #[test]
-    fn failed_source_keeps_the_last_status_and_recovery_restores_it() {
-        let blind = Input::Silent("the API server does not answer".to_owned());
-        let hidden = health(&[(0, seen(silent_node())), (1, blind.clone())]);
-        assert_eq!(hidden.status(), HealthStatus::Unknown);
-        let listed = "the API server does not answer; before that WARNING: silent";
-        assert_eq!(hidden.reason(), listed);
-        assert_eq!(hidden.next_step(), Some(ShardTime(0)));
-        let back = health(&[(0, seen(silent_node())), (1, blind), (6, Input::Still)]);
-        assert_eq!(back.status(), HealthStatus::Critical, "the hold time kept running");
-    }
-
-    #[test]
-    fn resource_has_a_cause_only_without_a_fault_of_its_own() {
-        let node: ResourceId = "node:prod:n1".parse().unwrap();
-        let follows = Fault::new("node", "n1 is silent").warning(Millis(0)).because(node.clone());
-        let own = Fault::new("image", "cannot pull").warning(Millis(0));
-        let alone = health(&[(0, seen(follows.clone()))]);
-        assert_eq!(alone.cause().map(|cause| &cause.resource), Some(&node));
-        let both = SourceObservation::default().with(follows).with(own);
-        assert_eq!(health(&[(0, Input::Seen(both))]).cause(), None);
-    }
-
-    #[test]
-    fn identical_reasons_are_listed_once() {
-        let short = |name: &str| Fault::new(name, "0 of 3 available").warning(Millis(0));
-        let both = SourceObservation::default().with(short("few")).with(short("none"));
-        assert_eq!(health(&[(0, Input::Seen(both))]).reason(), "0 of 3 available");
-    }
-
-    #[test]
-    fn repeated_observation_is_recognized() {
-        let observation = SourceObservation::healthy("3 of 3 available").with(silent_node());
-        let health = health(&[(0, Input::Seen(observation.clone()))]);
-        let tracked =
-            |span| SourceObservation::healthy("3 of 3 available").with(silent_node().lasting(span));
-        assert!(
-            health.matches_observation(&observation, at(0))
-                && health.matches_observation(&tracked(minutes(9)), at(9))
-        );
-        assert!(!health.matches_observation(&tracked(minutes(9)), at(0)), "it started earlier");
-        assert!(
-            !health.matches_observation(&SourceObservation::healthy("3 of 3 available"), at(0))
-        );
-    }
-}
+mod tests;

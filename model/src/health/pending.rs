@@ -48,7 +48,7 @@ impl Health {
         let limits = limits.flat_map(|(name, state, limit)| {
             let immediate = Threshold { hold: Millis(0), ..*limit };
             state.pending(&self.effective(name, limit)).map(move |(level, at)| {
-                let reason = self.violation(policy, (name, metrics.get(name)), &immediate, level);
+                let reason = self.violation(policy, (name, metrics), &immediate, level);
                 (at, severity_status(Some(level)), reason)
             })
         });

@@ -14,7 +14,10 @@ impl Health {
             }
             Outcome::Failed { severity, .. } => (Verdict::Failing(*severity), "critical"),
         };
-        self.streak.verdict() == verdict
+        // One of several faults can open or end while the status stays.
+        let has_parts = !metrics.facts().faults.is_empty();
+        !has_parts
+            && self.streak.verdict() == verdict
             && self.streak.last_outcome() == Some(name)
             && self.beneath == self.raw_condition()
             && !(self.mute || self.awaits_check || self.flaps.is_holding())

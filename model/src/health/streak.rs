@@ -43,6 +43,12 @@ impl Streak {
             .find_map(|(run, outcome)| (run > 0).then_some(outcome))
     }
 
+    pub(super) fn last_failure(&self) -> Option<Severity> {
+        [(self.critical, Severity::Critical), (self.failed, Severity::Warning)]
+            .into_iter()
+            .find_map(|(run, severity)| (run > 0).then_some(severity))
+    }
+
     /// Records a result. If `counts` is false, it can start a run but does not extend one.
     pub(super) fn record(&mut self, policy: &Policy, outcome: &Outcome, counts: bool) {
         self.count(outcome, counts);

@@ -3,12 +3,15 @@
 use super::{Health, HealthStatus, Verdict, severity_status};
 use crate::{
     Metrics, Policy, ShardTime,
+    fault::MAX_UNMEASURED,
     outcome::{Severity, sanitize},
     threshold::{Direction, Threshold, ThresholdState},
 };
 
 /// First rules that remember a metric with a threshold of its own if it goes missing during a violation.
 const MISSING_METRIC_RULES: u32 = 8;
+/// Follows the description of a fault whose subject cannot be measured.
+pub(super) const UNMEASURED_NOTE: &str = " (not measured any more)";
 
 impl Policy {
     /// Returns the threshold for a metric: its own, or else that of the most specific matching family, such as
@@ -33,8 +36,16 @@ impl Health {
         self.thresholds.contains_key(metric)
     }
 
-    pub(crate) fn has_passed(&self) -> bool {
+    /// Returns true if the last result passed.
+    #[must_use]
+    pub fn has_passed(&self) -> bool {
         self.streak.last_outcome() == Some("ok")
+    }
+
+    /// Returns the severity of the last result, if it failed.
+    #[must_use]
+    pub fn last_failure(&self) -> Option<Severity> {
+        self.streak.last_failure()
     }
 
     /// Evaluates the metrics against the thresholds. Returns the metrics that had an active level and are no longer
@@ -65,7 +76,7 @@ impl Health {
     }
 
     /// Handles missing metrics, which prove neither a violation nor a recovery. Once a metric has been missing for
-    /// `stale_after`, its hold time restarts and its level is no longer considered active.
+    /// `stale_after`, its hold time restarts. Its level stays active for [`MAX_UNMEASURED`], or under older rules ends.
     fn expire_missing(
         &mut self,
         policy: &Policy,
@@ -75,9 +86,18 @@ impl Health {
         let mut gone = Vec::new();
         let forgets = self.rules >= 2;
         let remembers = self.rules >= MISSING_METRIC_RULES;
+        let stays_open = self.tracks_faults();
         self.thresholds.retain(|name, state| {
-            let lost = metrics.get(name).is_none()
-                && state.seen.is_some_and(|at| now.since(at) > policy.stale_after);
+            let is_missing = metrics.get(name).is_none();
+            let mut lost =
+                is_missing && state.seen.is_some_and(|at| now.since(at) > policy.stale_after);
+            if is_missing && stays_open && state.level.is_some() {
+                state.warning_since = None;
+                if lost {
+                    state.mark_stale();
+                }
+                lost = state.seen.is_some_and(|at| now.since(at) >= MAX_UNMEASURED);
+            }
             if !lost {
                 return true;
             }
@@ -115,7 +135,9 @@ impl Health {
             .collect();
         limits.sort_by_key(|(level, ..)| std::cmp::Reverse(*level));
         for (level, name, limit) in limits {
-            parts.push(self.violation(policy, (name, metrics.get(name)), limit, level));
+            let is_unmeasured = self.tracks_faults() && self.thresholds[name].is_unmeasured();
+            let note = if is_unmeasured { UNMEASURED_NOTE } else { "" };
+            parts.push(self.violation(policy, (name, metrics), limit, level) + note);
         }
         if parts.is_empty() {
             parts.push(self.message(policy));
@@ -132,7 +154,19 @@ impl Health {
     pub(super) fn violation(
         &self,
         policy: &Policy,
+        (name, metrics): (&str, &Metrics),
+        declared: &Threshold,
+        level: Severity,
+    ) -> String {
+        let subject = self.subject(policy, metrics, name);
+        self.describe_violation((name, metrics.get(name)), subject, declared, level)
+    }
+
+    /// Like [`Self::violation`], for the value of one subject.
+    pub(super) fn describe_violation(
+        &self,
         (name, value): (&str, Option<f64>),
+        subject: Option<&str>,
         declared: &Threshold,
         level: Severity,
     ) -> String {
@@ -150,7 +184,7 @@ impl Health {
         let bound = limit.limit(level).filter(|_| !is_only_forecast);
         let bound = bound.map(|bound| format!(" {side}{kind} {bound}{held}")).unwrap_or_default();
         let value = value.map_or_else(|| "last seen".to_owned(), |v| format!("{}", round(v)));
-        let subject = self.subject(policy, name).map(|subject| format!(" ({subject})"));
+        let subject = subject.map(|subject| format!(" ({subject})"));
         let forecast = exhaustion.map(|forecast| format!(", {forecast}")).unwrap_or_default();
         format!("{name} {value}{bound}{}{forecast}", subject.unwrap_or_default())
     }

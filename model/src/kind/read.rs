@@ -8,8 +8,8 @@ use serde_json::{Map, Value, json};
 use super::{Absent, FileContent, Key, KeyProblems, Section, ValidateFn, ValueType};
 use crate::{
     decode::{
-        Fields, Problems, body, boolean, duration, entries, integer, items, nearest, number, size,
-        text, word,
+        Fields, InvalidValue, ProblemCode, Problems, body, boolean, did_you_mean, duration,
+        entries, integer, items, nearest, number, size, text, word,
     },
     spec::Origin,
 };
@@ -40,7 +40,7 @@ pub struct Context<'a> {
 }
 
 /// Resolves a file path, given the pointer of its key, or returns why the file is unusable.
-pub type ResolveFile<'a> = &'a dyn Fn(&str, FileContent, String) -> Result<String, String>;
+pub type ResolveFile<'a> = &'a dyn Fn(&str, FileContent, String) -> Result<String, InvalidValue>;
 
 pub(super) struct Reader<'a> {
     pub(super) context: &'a Context<'a>,
@@ -127,8 +127,10 @@ impl<'a> Reader<'a> {
             ValueType::WebSocketUrl => url("ws", value),
             ValueType::File(_) if self.is_for_agent => text(MAX_PATH)(value).map(Value::from),
             ValueType::File(content) => return self.file(*content, value, at),
-            ValueType::Secret => self.secret(value),
-            ValueType::Entry => text(MAX_SECRET)(value).map(Value::from),
+            ValueType::Secret if value.is_string() => {
+                return self.secret(value).map_err(|error| self.problems.add(error.at(at))).ok();
+            }
+            ValueType::Secret | ValueType::Entry => text(MAX_SECRET)(value).map(Value::from),
             ValueType::Template(_) => word(value).map(Value::from),
             ValueType::Any | ValueType::Recursive => Ok(value.clone()),
             ValueType::Custom(form) => (form.read)(value),
@@ -148,7 +150,9 @@ impl<'a> Reader<'a> {
                 return self.object(keys, value, at).map(Value::Object);
             }
         };
-        read.map_err(|detail| self.problems.report(at, detail)).ok()
+        let is_mistyped = takes_string(value_type) && !value.is_string();
+        let code = is_mistyped.then_some(ProblemCode::ExpectedString);
+        read.map_err(|detail| self.problems.add(InvalidValue { detail, code }.at(at))).ok()
     }
 
     fn list(&self, max: usize, value_type: &ValueType, value: &Value, at: &str) -> Option<Value> {
@@ -167,12 +171,12 @@ impl<'a> Reader<'a> {
         }
         let resolved = self.context.files.map(|resolve| resolve(at, content, path.clone()));
         let resolved = resolved.unwrap_or_else(|| Ok(path.clone()));
-        let resolved = resolved.map_err(|detail| self.problems.report(at, detail));
+        let resolved = resolved.map_err(|error| self.problems.add(error.at(at)));
         Some(resolved.unwrap_or(path).into())
     }
 
     /// Decodes a secret's name. API clients get no suggestions, which would reveal other names.
-    fn secret(&self, value: &Value) -> Result<Value, String> {
+    fn secret(&self, value: &Value) -> Result<Value, InvalidValue> {
         let name = text(MAX_SECRET)(value)?;
         if self.is_for_agent || self.context.secrets.contains(&name) {
             return Ok(name.into());
@@ -182,7 +186,9 @@ impl<'a> Reader<'a> {
             Origin::Config => nearest(&name, &known),
             Origin::Api => String::new(),
         };
-        Err(format!("the node's `secrets:` map has no `{name}`{hint}"))
+        let detail = format!("the node's `secrets:` map has no `{name}`{hint}");
+        let is_misspelled = !hint.is_empty() && did_you_mean(&name, &known).is_some();
+        Err(InvalidValue { detail, code: is_misspelled.then_some(ProblemCode::MisspelledSecret) })
     }
 
     fn headers(&self, value: &Value, at: &str) -> Option<Value> {
@@ -236,6 +242,18 @@ pub(super) fn section(
         }
     }
     read
+}
+
+fn takes_string(value_type: &ValueType) -> bool {
+    matches!(
+        value_type,
+        ValueType::Text(_)
+            | ValueType::Body(_)
+            | ValueType::Code(_)
+            | ValueType::Secret
+            | ValueType::Entry
+            | ValueType::Template(_)
+    )
 }
 
 /// Returns true for an empty list or object, which counts as absent unless the key accepts any JSON.

@@ -157,5 +157,5 @@ fn unknown(pointer: String) -> Problem {
         "`{REDACTED}` stands for a value that is not shown, but this check has no previous value, or its server \
          has changed; write the value itself, or name an entry of the node's `secrets:` map"
     );
-    Problem { pointer, detail }
+    Problem::new(pointer, detail)
 }

@@ -12,7 +12,7 @@ use serde_json::Value;
 
 use super::{Absent, Context, Key, ValueType, read::Reader};
 use crate::{
-    decode::{Fields, Problems, child, entries, items},
+    decode::{Fields, InvalidValue, Problems, child, entries, items},
     spec::Origin,
 };
 
@@ -240,6 +240,11 @@ impl<'a> Table<'a> {
     /// Reports an error at a key.
     pub fn problem(&self, name: &str, detail: impl Into<String>) {
         self.problems.report(self.at(name), detail);
+    }
+
+    /// Like [`Self::problem`], for an error that may have a code.
+    pub fn invalid(&self, name: &str, error: InvalidValue) {
+        self.problems.add(error.at(self.at(name)));
     }
 
     /// Records a warning at a key.

@@ -131,3 +131,25 @@ fn the_schema_has_the_keys_with_their_bounds_and_defaults() {
     assert_eq!(http["properties"]["follow_redirects"]["maximum"], 20);
     assert_eq!(KINDS.targets(), [("url", vec!["http"]), ("address", vec!["tcp"])]);
 }
+
+#[test]
+fn a_mistyped_string_and_a_misspelled_secret_have_a_code() {
+    use crate::decode::ProblemCode::{ExpectedString, MisspelledSecret};
+
+    let code = |origin: Origin, key: &str, value: Value| {
+        let secrets = BTreeSet::from(["shop".to_owned()]);
+        let context = Context { origin, node: "n1", secrets: &secrets, files: None };
+        let document = json!({"http": {"url": "http://a/", key: value}});
+        let problems = Problems::default();
+        let _ = KINDS.read(&context, &Fields::new(&document, "", &problems).unwrap(), &problems);
+        problems.into_vec()[0].code
+    };
+    let header = |name: &str| json!({"X-Key": {"secret": name}});
+    assert_eq!(code(Origin::Api, "body_contains", json!(200)), Some(ExpectedString));
+    assert_eq!(code(Origin::Api, "body_contains", json!("")), None);
+    assert_eq!(code(Origin::Api, "follow_redirects", json!(99)), None);
+    assert_eq!(code(Origin::Config, "headers", header("shap")), Some(MisspelledSecret));
+    assert_eq!(code(Origin::Config, "headers", header("ledger")), None);
+    // The code would tell a client that a similar name exists.
+    assert_eq!(code(Origin::Api, "headers", header("shap")), None);
+}

@@ -34,6 +34,10 @@ enum InputJson {
     },
     Still {},
     Alone {},
+    Dismissed {
+        code: String,
+        subject: Option<String>,
+    },
 }
 
 pub(super) fn serialize<S: Serializer>(input: &Input, serializer: S) -> Result<S::Ok, S::Error> {
@@ -63,6 +67,7 @@ impl From<Input> for InputJson {
             Input::Seen(observation) => Self::Seen { sighting: observation },
             Input::Still => Self::Still {},
             Input::Alone => Self::Alone {},
+            Input::Dismissed(code, subject) => Self::Dismissed { code, subject },
         }
     }
 }
@@ -86,6 +91,7 @@ impl From<InputJson> for Input {
             InputJson::Seen { sighting: observation } => Self::Seen(observation),
             InputJson::Still {} => Self::Still,
             InputJson::Alone {} => Self::Alone,
+            InputJson::Dismissed { code, subject } => Self::Dismissed(code, subject),
         }
     }
 }

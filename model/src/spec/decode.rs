@@ -77,7 +77,7 @@ impl Defaults {
         let confirm = fields.optional("confirm", boolean).unwrap_or(base.confirm);
         let flapping = flapping(&mut fields, None);
         let labels = labels(&mut fields, problems);
-        let namespace = fields.optional("namespace", text(100));
+        let namespace = fields.optional_string("namespace", text(100));
         let thresholds = thresholds(&mut fields, &BTreeMap::new(), problems);
         fields.finish();
         Self {
@@ -153,12 +153,12 @@ impl SpecDecoder<'_> {
         let mut fields = Fields::new(value, pointer, problems)?;
         let resource_type = fields.required("type", resource_type);
         let name = fields.required("name", text(200));
-        let description = fields.optional("description", body(2_000));
+        let description = fields.optional_string("description", body(2_000));
         let declared = fields.optional("id", resource_id);
-        let namespace = fields.optional("namespace", text(100));
+        let namespace = fields.optional_string("namespace", text(100));
         let namespace = namespace.or_else(|| self.defaults.namespace.clone());
-        let cluster_id = fields.optional("cluster_id", text(100));
-        let region = fields.optional("region", text(100)).or(self.region.map(str::to_owned));
+        let cluster_id = fields.optional_string("cluster_id", text(100));
+        let region = fields.optional_string("region", text(100)).or(self.region.map(str::to_owned));
         let labels = self.defaults.labels(labels(&mut fields, problems));
         let mut depends_on = parents(&mut fields, "depends_on", problems);
         let depends_on_any = parents(&mut fields, "depends_on_any", problems);

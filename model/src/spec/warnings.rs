@@ -24,13 +24,15 @@ impl ResourceSpec {
         let known = kinds.metrics(&self.check);
         let never = move |limit: &&String| known.is_some_and(|known| !can_match(known, limit));
         let names: Vec<&str> = known.into_iter().flatten().map(|metric| metric.name).collect();
-        self.policy.thresholds.keys().filter(never).map(move |limit| Problem {
-            pointer: child("/thresholds", limit),
-            detail: format!(
-                "never fires: a check of `{}` has no metric `{limit}`{}",
-                self.check.kind(),
-                metric_hint(kinds, self.check.kind(), limit, &names)
-            ),
+        self.policy.thresholds.keys().filter(never).map(move |limit| {
+            Problem::new(
+                child("/thresholds", limit),
+                format!(
+                    "never fires: a check of `{}` has no metric `{limit}`{}",
+                    self.check.kind(),
+                    metric_hint(kinds, self.check.kind(), limit, &names)
+                ),
+            )
         })
     }
 }

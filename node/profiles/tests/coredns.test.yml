@@ -55,3 +55,13 @@ tests:
       - eval_time: 31m
         exp_resources:
           - { name: "CoreDNS a", status: WARNING, reason: "panicked" }
+  - name: a blip that has ended is healthy, although it is still within the window
+    interval: 20s
+    input_series:
+      - { series: 'coredns_build_info{job="j", instance="a"}', values: 1x40 }
+      - { series: 'coredns_panics_total{job="j", instance="a"}', values: 0x40 }
+      - { series: 'coredns_forward_healthcheck_broken_total{job="j", instance="a"}', values: 0x14 90 180 270 360 450x21 }
+    profile_test:
+      - eval_time: 7m
+      - eval_time: 8m
+      - eval_time: 9m

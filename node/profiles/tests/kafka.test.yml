@@ -95,3 +95,15 @@ tests:
           - { name: "consumer group idle", status: HEALTHY }
           - { name: "consumer group slow", status: WARNING, reason: "backlog in t" }
           - { name: "consumer group fast", status: HEALTHY, metrics: { lag_messages: 72000 } }
+  - name: kafka_exporter alone shows partitions, and the other rules of the cluster are not monitored
+    interval: 1m
+    input_series:
+      - { series: 'kafka_brokers{job="j", instance="a"}', values: 3x9 }
+      - { series: 'kafka_topic_partition_leader{job="j", instance="a", topic="t", partition="0"}', values: 0x4 -1x4 }
+    profile_test:
+      - eval_time: 4m
+        exp_resources:
+          - { name: "Kafka cluster j", not_monitored: "the rules quorum, log-directory, min-isr, broker-down" }
+      - eval_time: 9m
+        exp_resources:
+          - { name: "Kafka cluster j", status: CRITICAL, reason: "without a leader: 1" }

@@ -40,3 +40,17 @@ tests:
       - eval_time: 30m
         exp_resources:
           - { name: "nginx a", status: CRITICAL, reason: "nginx is stopped" }
+  - name: one burst of drops is healthy, and a second one is not
+    interval: 1m
+    input_series:
+      - { series: 'nginx_up{job="j", instance="a"}', values: 1x12 }
+      - { series: 'nginx_connections_accepted{job="j", instance="a"}', values: 0+600x12 }
+      - { series: 'nginx_connections_handled{job="j", instance="a"}', values: 0+600x2 1500+600x4 4200+600x4 }
+      - { series: 'nginx_connections_reading{job="j", instance="a"}', values: 0x12 }
+      - { series: 'nginx_connections_active{job="j", instance="a"}', values: 400x12 }
+    profile_test:
+      - eval_time: 4m
+      - eval_time: 7m
+      - eval_time: 12m
+        exp_resources:
+          - { name: "nginx a", status: CRITICAL, reason: "dropped" }

@@ -146,3 +146,34 @@ tests:
       - eval_time: 55m
         exp_resources:
           - { name: "a", status: WARNING, reason: "clock is 30 s off" }
+  - name: a full volume of a pod goes with the pod, but a degraded array that vanishes has not recovered
+    interval: 1m
+    input_series:
+      - { series: 'node_exporter_build_info{job="j", instance="a"}', values: 1x30 }
+      - { series: 'node_cpu_seconds_total{job="j", instance="a", mode="idle"}', values: 0+30x30 }
+      - { series: 'node_memory_MemAvailable_bytes{job="j", instance="a"}', values: 50x30 }
+      - { series: 'node_memory_MemTotal_bytes{job="j", instance="a"}', values: 100x30 }
+      - series: 'node_filesystem_avail_bytes{job="j", instance="a", device="sda", fstype="xfs",
+          mountpoint="/"}'
+        values: 50x30
+      - series: 'node_filesystem_size_bytes{job="j", instance="a", device="sda", fstype="xfs",
+          mountpoint="/"}'
+        values: 100x30
+      - series: 'node_filesystem_avail_bytes{job="j", instance="a", device="sdb", fstype="xfs",
+          mountpoint="/var/lib/kubelet/pods/p"}'
+        values: 1x9 stale
+      - series: 'node_filesystem_size_bytes{job="j", instance="a", device="sdb", fstype="xfs",
+          mountpoint="/var/lib/kubelet/pods/p"}'
+        values: 100x9 stale
+      - { series: 'node_md_disks_required{job="j", instance="a", device="md1"}', values: _x15 2x4 stale }
+      - { series: 'node_md_disks{job="j", instance="a", device="md1", state="active"}', values: _x15 1x4 stale }
+    profile_test:
+      - eval_time: 9m
+        exp_resources:
+          - { name: "a", status: CRITICAL, reason: "pods/p is 99% full" }
+      - eval_time: 10m
+        exp_resources:
+          - { name: "a", not_monitored: "the rules read-only, mount-failed, inodes, oom-kill, link, unit-failed," }
+      - eval_time: 30m
+        exp_resources:
+          - { name: "a", status: CRITICAL, reason: "md1 is missing 1" }

@@ -119,11 +119,7 @@ impl Record {
             || "there is no scheduled backup yet".to_owned(),
             |last| format!("the last good one is {}, made by node {}", last.backup, last.node),
         );
-        Some(NodeProblem {
-            alert: "BellwetherBackupFailing".to_owned(),
-            summary: format!("{reason}; {last}"),
-            ..NodeProblem::default()
-        })
+        Some(NodeProblem::new(alerts::OwnProblem::BackupFailing, format!("{reason}; {last}")))
     }
 }
 

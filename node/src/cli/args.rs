@@ -83,7 +83,7 @@ pub(crate) enum Command {
         /// `resource`, `thresholds`, a configuration section, or a kind of check, source, sink or receiver, optionally followed by .KEY
         #[arg(value_name = "NAME")]
         kind: Option<String>,
-        /// Print a reference page of the manual: checks (the default), cli, configuration or resource-reference
+        /// Print a reference page of the manual: checks (the default), cli, configuration, own-alerts or resource-reference
         #[arg(long, hide = true)]
         page: bool,
     },

@@ -4,6 +4,7 @@
 mod aliases;
 mod commands;
 pub(crate) mod markdown;
+mod own_alerts;
 mod resource;
 mod sections;
 
@@ -118,9 +119,11 @@ fn page(name: &str) -> Result<String, CliError> {
         "checks" => Ok(markdown::page()),
         "cli" => Ok(commands::page()),
         "configuration" => Ok(sections::page()),
+        "own-alerts" => Ok(own_alerts::page()),
         "resource-reference" => Ok(resource::page()),
         _ => {
-            let hint = nearest(name, &["checks", "cli", "configuration", "resource-reference"]);
+            let pages = ["checks", "cli", "configuration", "own-alerts", "resource-reference"];
+            let hint = nearest(name, &pages);
             Err(CliError::Failed(format!("there is no page `{name}`{hint}")))
         }
     }

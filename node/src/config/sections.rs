@@ -301,7 +301,7 @@ pub(super) fn pem_file(
     resolve_path: &dyn Fn(&str, &str) -> PathBuf,
 ) -> Option<PathBuf> {
     let path = resolve_path(&table.at(key), &table.get::<String>(key)?);
-    check_readable(&path, Some(marker)).map_err(|detail| table.problem(key, detail)).ok()?;
+    check_readable(&path, Some(marker)).map_err(|error| table.invalid(key, error)).ok()?;
     Some(path)
 }
 

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use client::Client;
 use history::History;
+use pager::Pager;
 use probing::ExtendProbe;
 use raft::Shards;
 use tokio::task::JoinSet;
@@ -18,6 +19,7 @@ pub(super) fn start(
     client: &Arc<Client>,
     shards: &Shards,
     history: &History,
+    pager: &Pager,
     stores: &Stores,
 ) -> (ExtendProbe, JoinSet<()>) {
     let shared = super::wiring::shared(config, Arc::clone(client), Some(stores));
@@ -27,6 +29,7 @@ pub(super) fn start(
         shared,
         crate::kinds::CHECKS,
     ));
+    operator.report_to(pager);
     let tasks = JoinSet::from_iter([Arc::clone(&operator).run()]);
     (Box::new(move |spec, probe| operator.extend(spec, probe)), tasks)
 }
@@ -37,6 +40,7 @@ pub(super) fn start(
     _: &Arc<Client>,
     _: &Shards,
     _: &History,
+    _: &Pager,
     _: &Stores,
 ) -> (ExtendProbe, JoinSet<()>) {
     (Box::new(|_, probe| probe), JoinSet::new())

@@ -5,11 +5,12 @@ use std::{
     time::{SystemTime, UNIX_EPOCH},
 };
 
+use alerts::{OwnProblem, Scope};
 use configuration::Configuration;
 use history::{History, Problem};
-use model::{Millis, WallTime};
+use model::{Millis, ResourceId, WallTime};
 use net::Credentials;
-use pager::{NodeProblem, Pager};
+use pager::{NodeProblem, NotInForce, NotInForceKind, Owned, Pager};
 
 use super::ServerCert;
 use crate::config::Config;
@@ -43,6 +44,8 @@ pub(super) fn watch(
     history: &History,
     configuration: &Configuration,
 ) {
+    let declared = configuration.clone();
+    pager.watch_not_in_force(move || declared.skipped_resources().iter().map(skipped).collect());
     let configuration = configuration.clone();
     pager.watch_problems(move || Vec::from_iter(drift(configuration.drift().lines())));
     let history = history.clone();
@@ -77,20 +80,22 @@ impl Certificate {
             Self::Server => ("server", "a certificate in `listen.tls` is expiring; renew it"),
         };
         let at = WallTime(0).plus(Millis::of(expires.duration_since(UNIX_EPOCH).ok()?));
-        Some(NodeProblem {
-            subjects: vec![format!("{node} (valid until {at})")],
-            ..labeled("BellwetherCertificateExpiring", ("certificate", label), summary.to_owned())
-        })
+        let problem = NodeProblem::new(OwnProblem::CertificateExpiring, summary)
+            .with_label("certificate", label)
+            .with_subjects([format!("{node} (valid until {at})")]);
+        Some(problem)
     }
 }
 
+fn skipped((id, detail): &(ResourceId, String)) -> NotInForce {
+    let reason = format!("the configuration {detail}");
+    NotInForce::new(NotInForceKind::Resource, id.as_str(), &reason, Owned::Scoped(Scope::ALL))
+}
+
 fn drift(differences: Vec<String>) -> Option<NodeProblem> {
-    (!differences.is_empty()).then(|| NodeProblem {
-        alert: "BellwetherConfigDrift".to_owned(),
-        summary: "the nodes have different configuration files, or cannot run the configuration; see `bellwether config status`".to_owned(),
-        subjects: differences,
-        ..NodeProblem::default()
-    })
+    let summary = "the nodes have different configuration files, or cannot run the configuration; see `bellwether config status`";
+    (!differences.is_empty())
+        .then(|| NodeProblem::new(OwnProblem::ConfigDrift, summary).with_subjects(differences))
 }
 
 fn describe(problem: Problem, node: &str, region: Option<&str>) -> NodeProblem {
@@ -103,29 +108,24 @@ fn describe(problem: Problem, node: &str, region: Option<&str>) -> NodeProblem {
                 "the clock of the node {node} is {skew} {direction} the other nodes; \
                  check its time synchronization"
             );
-            labeled("BellwetherClockSkew", ("node", node), summary)
+            NodeProblem::new(OwnProblem::ClockSkew, summary).with_label("node", node)
         }
         Problem::RemoteWrite { receiver, reason } => {
             let summary = format!("remote write to {receiver} fails: {reason:.500}");
-            labeled("BellwetherRemoteWriteFailing", ("remote_name", &receiver), summary)
+            NodeProblem::new(OwnProblem::RemoteWriteFailing, summary)
+                .with_label("remote_name", &receiver)
         }
         // Without labels, so that all symptoms on all nodes are one alert.
-        Problem::ExternalStore { reason } => NodeProblem {
-            alert: pager::STORE_ALERT.to_owned(),
-            summary: "the external metric store is failing, so alerts from its metrics may be late"
-                .to_owned(),
-            subjects: vec![format!("{reason:.300}")],
-            ..NodeProblem::default()
-        },
+        Problem::ExternalStore { reason } => {
+            let summary =
+                "the external metric store is failing, so alerts from its metrics may be late";
+            NodeProblem::new(OwnProblem::ExternalHistoryFailing, summary)
+                .with_subjects([format!("{reason:.300}")])
+        }
         Problem::Unreachable { target } => {
             probing::unreachable_target(node, region.unwrap_or_default(), target)
         }
     }
-}
-
-fn labeled(alert: &str, (label, value): (&str, &str), summary: String) -> NodeProblem {
-    let labels = [(label.to_owned(), value.to_owned())].into();
-    NodeProblem { alert: alert.to_owned(), labels, summary, subjects: Vec::new() }
 }
 
 #[cfg(test)]

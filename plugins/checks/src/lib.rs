@@ -21,6 +21,7 @@ pub mod tls;
 pub mod webhook;
 
 mod assessor;
+mod expiry;
 mod mysql;
 
 /// Fuzz targets for the responses of targets.

@@ -6,7 +6,7 @@
 use std::{sync::Arc, time::Duration};
 
 use kit::series::Samples;
-use model::details::Table;
+use model::{details::Table, observation::Fault};
 use tokio::time::Instant;
 
 use crate::{
@@ -32,6 +32,8 @@ pub(crate) struct Collection {
     /// Explanations of missing data that leave the health known.
     pub(crate) notes: Vec<String>,
     pub(crate) findings: Vec<Finding>,
+    /// The last findings of a query that has failed for too long.
+    pub(crate) expired: Vec<Finding>,
     /// The rules that cannot be evaluated, each with the reason.
     pub(crate) unchecked: Vec<(Rule, String)>,
     /// The connected replicas and the other members of the server's cluster.
@@ -67,12 +69,12 @@ impl Collection {
 
     /// Records a rule's value. The reason is shown if it reaches a limit.
     pub(crate) fn measure(&mut self, rule: Rule, value: f64, reason: String) -> &mut Finding {
-        self.add(Finding { rule, value: Some(value), reason, follows_upstream: false })
+        self.add(Finding::new(rule, Some(value), reason))
     }
 
     /// Records that a rule's condition holds. The rule's value is the time for which it has held.
     pub(crate) fn condition(&mut self, rule: Rule, reason: String) -> &mut Finding {
-        self.add(Finding { rule, value: None, reason, follows_upstream: false })
+        self.add(Finding::new(rule, None, reason))
     }
 
     /// Reports a rule as not monitored, unless the user has turned it off.
@@ -132,9 +134,19 @@ impl Sections {
                 let mut collection = Collection { notes, ..Collection::default() };
                 let previous = index.map(|index| &mut self.all[index]);
                 let succeeded_at = previous.as_ref().map_or(now, |last| last.succeeded_at);
-                if let Some(last) = previous.filter(|_| succeeded_at.elapsed() < FINDINGS_TTL) {
-                    collection.findings = std::mem::take(&mut last.collection.findings);
-                    collection.replicas = last.collection.replicas;
+                match previous.map(|last| &mut last.collection) {
+                    Some(last) if succeeded_at.elapsed() < FINDINGS_TTL => {
+                        collection.findings = std::mem::take(&mut last.findings);
+                        collection.replicas = last.replicas;
+                    }
+                    Some(last) => {
+                        collection.expired.append(&mut last.expired);
+                        // `require` adds the error itself to the findings in every check.
+                        if collection.expired.is_empty() {
+                            collection.expired.append(&mut last.findings);
+                        }
+                    }
+                    None => {}
                 }
                 (collection, succeeded_at)
             }
@@ -175,6 +187,16 @@ impl Sections {
             .filter(|(rule, _)| self.limits.is_enabled(*rule))
             .map(|(rule, why)| format!("{}: {why}", rule.name));
         failed.chain(unchecked)
+    }
+
+    /// Returns the faults that may still hold, although their queries can no longer show that.
+    pub(crate) fn unmeasured(&self) -> impl Iterator<Item = Fault> {
+        let expired = self.collections().flat_map(|collection| &collection.expired);
+        let failed = expired.filter(|finding| {
+            let limit = self.limits.lowest(finding.rule);
+            limit.is_some_and(|limit| finding.value.is_none_or(|value| value >= limit))
+        });
+        failed.map(|finding| finding.fault().unmeasured())
     }
 
     /// Returns true if the last attempt of any query failed.

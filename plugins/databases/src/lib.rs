@@ -14,6 +14,7 @@ pub mod redis;
 
 mod collection;
 mod driver;
+mod legacy_text;
 mod literals;
 mod probe;
 mod queries;

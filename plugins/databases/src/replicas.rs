@@ -78,7 +78,7 @@ impl Expectation {
         let reason = format!(
             "{connected} of {expected} replicas are connected; restore the others, or accept this with `replicas: {connected}` in the check"
         );
-        Some(Finding { rule: MISSING, value: None, reason, follows_upstream: false })
+        Some(Finding::new(MISSING, None, reason))
     }
 
     fn learn(&mut self, connected: usize, now: WallTime) -> usize {

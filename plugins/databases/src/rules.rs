@@ -5,6 +5,8 @@ use std::{cmp::Reverse, collections::BTreeMap};
 use model::{
     Millis, Severity, WallTime, decode,
     kind::{CustomType, KeyProblems, ValueType},
+    observation::Fault,
+    outcome::sanitize,
 };
 use serde_json::{Map, Value, json};
 
@@ -154,12 +156,51 @@ pub(crate) struct Finding {
     pub(crate) reason: String,
     /// True if an outage of the upstream server would explain it.
     pub(crate) follows_upstream: bool,
+    /// The slot, channel or other part, if the rule judges each of them separately.
+    pub(crate) subject: Option<String>,
+}
+
+impl Finding {
+    pub(crate) fn new(rule: Rule, value: Option<f64>, reason: String) -> Self {
+        Self { rule, value, reason, follows_upstream: false, subject: None }
+    }
+
+    /// An empty name, as that of a default channel, is no subject.
+    pub(crate) fn about(&mut self, subject: &str) -> &mut Self {
+        self.subject = (!subject.is_empty()).then(|| subject.to_owned());
+        self
+    }
+
+    /// Returns its fault, without a severity.
+    pub(crate) fn fault(&self) -> Fault {
+        let fault = Fault::new(self.rule.name, format!("{}: {}", self.rule.name, self.reason));
+        match &self.subject {
+            Some(subject) => fault.about(subject),
+            None => fault,
+        }
+    }
+
+    /// Stores the start of its condition, and returns it. The rule's own entry has the earliest of its subjects.
+    fn start(&self, previous: &Conditions, conditions: &mut Conditions, now: WallTime) -> WallTime {
+        let rule = self.rule.name;
+        let prefix = format!("{rule} of ");
+        let own = self.subject.as_ref().map(|subject| sanitize(&format!("{prefix}{subject}")));
+        // Older versions store only the rule's entry.
+        let has_subjects = previous.keys().any(|name| name.starts_with(&prefix));
+        let name = own.as_deref().filter(|_| has_subjects).unwrap_or(rule);
+        // The clock may have stepped back, or be behind that of the previous leader.
+        let since = previous.get(name).map_or(now, |since| now.min(*since));
+        let earliest = conditions.entry(rule.to_owned()).or_insert(since);
+        *earliest = since.min(*earliest);
+        conditions.extend(own.map(|own| (own, since)));
+        since
+    }
 }
 
 /// The limits of one check, in the order of its kind's rules.
 pub(crate) struct Limits(Vec<(Rule, [Option<f64>; 2])>);
 
-/// The start time of each condition that holds, by the name of its rule.
+/// The start time of each condition that holds, by the name of its rule and subject.
 pub(crate) type Conditions = BTreeMap<String, WallTime>;
 
 impl Limits {
@@ -185,6 +226,20 @@ impl Limits {
         limits.iter().flatten().copied().reduce(f64::min)
     }
 
+    /// Returns the fault of a finding that fails.
+    pub(crate) fn fault(&self, severity: Severity, finding: &Finding) -> Fault {
+        let limits = self.0.iter().find(|(known, _)| *known == finding.rule);
+        let [warning, critical] = limits.map_or([None; 2], |(_, limits)| *limits);
+        let (fault, limit) = match severity {
+            Severity::Warning => (finding.fault().warning(Millis(0)), warning),
+            Severity::Critical => (finding.fault().critical(Millis(0)), critical),
+        };
+        match finding.value {
+            Some(value) => fault.measuring(value, limit),
+            None => fault,
+        }
+    }
+
     /// Returns the findings that fail, worst first, and updates the start times of the conditions.
     pub(crate) fn evaluate<'a>(
         &self,
@@ -197,9 +252,7 @@ impl Limits {
         for (rule, [warning, critical]) in &self.0 {
             for finding in findings.iter().filter(|finding| finding.rule == *rule) {
                 let value = finding.value.unwrap_or_else(|| {
-                    // The clock may have stepped back, or be behind that of the previous leader.
-                    let since = previous.get(rule.name).map_or(now, |since| now.min(*since));
-                    conditions.insert(rule.name.to_owned(), since);
+                    let since = finding.start(&previous, conditions, now);
                     now.0.abs_diff(since.0) as f64 / 1_000.0
                 });
                 let levels = [(Severity::Critical, critical), (Severity::Warning, warning)];
@@ -260,8 +313,7 @@ mod tests {
     #[test]
     fn a_condition_counts_from_its_first_observation_until_it_ends() {
         let limits = Limits::new(&[LAG], &Map::new()).unwrap();
-        let holds =
-            [Finding { rule: LAG, value: None, reason: String::new(), follows_upstream: false }];
+        let holds = [Finding::new(LAG, None, String::new())];
         let mut conditions = Conditions::new();
         let mut at = |second: i64, findings: &[Finding]| {
             let failing = limits.evaluate(findings, &mut conditions, WallTime(second * 1_000));
@@ -273,5 +325,17 @@ mod tests {
             [Some(Severity::Warning), Some(Severity::Critical)]
         );
         assert_eq!([at(410, &[]), at(420, &holds)], [None, None]);
+    }
+
+    #[test]
+    fn each_subject_has_its_own_timer_unless_only_that_of_the_rule_is_stored() {
+        let limits = Limits::new(&[LAG], &Map::new()).unwrap();
+        let findings =
+            ["a", "b"].map(|name| Finding::new(LAG, None, String::new()).about(name).clone());
+        let mut conditions = Conditions::from([("lag".to_owned(), WallTime(0))]);
+        let mut failing = |second: i64, count: usize| {
+            limits.evaluate(&findings[..count], &mut conditions, WallTime(second * 1_000)).len()
+        };
+        assert_eq!([failing(40, 1), failing(50, 2), failing(80, 2)], [1, 1, 2]);
     }
 }

@@ -9,9 +9,13 @@ use model::{
     HealthStatus, Resource, ResourceId,
     diagnosis::{Diagnosis, Member},
     kind::Key,
+    observation::Fault,
 };
 
-use crate::rules::{Finding, LIMITS, Rule, Unit};
+use crate::{
+    legacy_text,
+    rules::{Finding, LIMITS, Rule, Unit},
+};
 
 /// A promoted replica and its former primary both accept writes.
 pub(crate) const TWO_PRIMARIES: Rule =
@@ -88,7 +92,7 @@ impl<'a> Topology<'a> {
             let mut conditions = peer.diagnosis.conditions.iter();
             peer.is_down()
                 || conditions.any(|(name, _)| name == DISCONNECTED)
-                || peer.row.state.health.reason().contains(DISCONNECTED)
+                || failing_rules(peer.row).iter().any(|rule| rule == DISCONNECTED)
         };
         let replicas =
             self.peers.iter().filter(|peer| peer.member.upstream.as_ref() == Some(self.id));
@@ -147,8 +151,7 @@ impl<'a> Topology<'a> {
             let ids = |member: &Member| member.names.first().cloned();
             ids(peer.member) != ids(own)
         };
-        let finding =
-            |value, reason| Finding { rule: TWO_PRIMARIES, value, reason, follows_upstream: false };
+        let finding = |value, reason| Finding::new(TWO_PRIMARIES, value, reason);
         let is_former = |peer: &&Peer<'_>| own.former_upstream.as_ref() == Some(peer.row.id());
         if let Some(former) = primaries().filter(is_other).find(is_former) {
             let former = former.row.id();
@@ -170,6 +173,19 @@ impl<'a> Topology<'a> {
         );
         Some(finding(Some(0.0), reason))
     }
+}
+
+/// Returns the codes of a server's open faults, worst first.
+pub(crate) fn failing_rules(row: &Resource) -> Vec<String> {
+    let mut codes = Vec::new();
+    for fault in row.faults() {
+        if fault.code == Fault::CHECK {
+            codes.extend(legacy_text::rules_in(&fault.text).map(str::to_owned));
+        } else {
+            codes.push(fault.code);
+        }
+    }
+    codes
 }
 
 /// Formats an address that a server reports, with an IPv6 host in brackets.

@@ -98,7 +98,7 @@ impl Overrides {
         let (mut observation, mut recheck_after) = judgement;
         if !self.errors.is_empty() {
             // Inserted first, because the number of faults per resource is limited.
-            let fault = Fault::new("annotations", self.errors.join("; ")).warning(Millis(0));
+            let fault = Fault::new(Fault::ANNOTATIONS, self.errors.join("; ")).warning(Millis(0));
             observation.faults.insert(0, fault);
         }
         if let Some(until) = self.until.filter(|until| *until > now) {

@@ -18,6 +18,7 @@ pub mod source;
 pub mod spool;
 pub mod testing;
 
+mod attempt;
 mod failpoint;
 mod probe;
 mod prober;

@@ -99,13 +99,20 @@ impl<S: Source> Probe for SourceProbe<S> {
 }
 
 /// Converts an outcome or error to a [`ProbeResult`], and sanitizes its texts and metrics.
-pub fn conclude(result: Result<Outcome, ProbeError>, metrics: Metrics) -> ProbeResult {
+pub fn conclude(result: Result<Outcome, ProbeError>, mut metrics: Metrics) -> ProbeResult {
     let outcome = match result {
         Ok(outcome) => outcome,
-        Err(ProbeError::Failed { severity, reason }) => Outcome::Failed { severity, reason },
+        Err(ProbeError::Failed { severity, reason, attempt }) => {
+            metrics.set_attempt(attempt);
+            Outcome::Failed { severity, reason }
+        }
         Err(ProbeError::Missed { reason, detail }) => {
             return ProbeResult::Missed { reason, detail: sanitize(&detail) };
         }
     };
+    if !outcome.is_passed() {
+        // A failure without facts would pass for one of version 0.4.0.
+        metrics.facts_mut();
+    }
     ProbeResult::Concluded { outcome: outcome.sanitized(), metrics: metrics.sanitized() }
 }

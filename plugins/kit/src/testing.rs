@@ -39,6 +39,9 @@ pub fn event(shard: u32, offset: u64) -> Event {
         decided_from: None,
         action: None,
         change: None,
+        faults: Vec::new(),
+        ended_faults: Vec::new(),
+        reason_code: None,
         description: None,
     }
 }

@@ -62,6 +62,8 @@ struct Entry {
     message: Value,
     #[serde(rename = "SYSLOG_IDENTIFIER", default)]
     program: Value,
+    #[serde(rename = "_HOSTNAME", default)]
+    host: Value,
     #[serde(rename = "PRIORITY", default)]
     priority: Value,
     #[serde(rename = "N_DROPPED", default)]
@@ -155,7 +157,10 @@ impl Journal<'_> {
     fn match_entries(&mut self, position: &mut Position, scan: &mut Scan<'_>) -> io::Result<bool> {
         let mut command = self.command();
         // Without `--all`, a long message is null.
-        command.args(["--all", "--output-fields=MESSAGE,SYSLOG_IDENTIFIER,PRIORITY,N_DROPPED"]);
+        command.args([
+            "--all",
+            "--output-fields=MESSAGE,SYSLOG_IDENTIFIER,_HOSTNAME,PRIORITY,N_DROPPED",
+        ]);
         let since = position.micros + 1;
         // With a filter, `--after-cursor` skips an entry if the cursor is that of another unit.
         command.arg(match &position.cursor {
@@ -206,7 +211,9 @@ impl Journal<'_> {
         let (start, rest) = message.split_at(message.floor_char_boundary(MAX_LINE_BYTES));
         scan.skipped_bytes += rest.len() as u64;
         let source = entry.program.as_str().unwrap_or("the journal");
-        scan.line(start, Origin { source, at: entry.micros() / 1_000 });
+        // Only a journal in another place can have the entries of several machines.
+        let sender = self.allow.journal_directory.as_ref().and(entry.host.as_str()).unwrap_or("");
+        scan.line(start, Origin { source, sender, at: entry.micros() / 1_000 });
     }
 
     fn is_future(&self, micros: u64) -> bool {

@@ -206,7 +206,12 @@ impl Attempt<'_> {
         let outcome = state.window.outcome(&self.run, &self.scan);
         let samples = state.window.samples.make_contiguous();
         *details.lock() = outcome.is_ok().then(|| Arc::new(describe(samples, now)));
-        Ok(conclude(Ok(outcome?), state.window.metrics(now, &self.scan)))
+        let mut metrics = state.window.metrics(now, &self.scan);
+        let faults = state.window.faults(&self.run, &self.scan, redactor);
+        if !faults.is_empty() {
+            metrics.facts_mut().faults = faults;
+        }
+        Ok(conclude(Ok(outcome?), metrics))
     }
 
     /// Reads the input, and returns the state with the new position.
@@ -221,6 +226,7 @@ impl Attempt<'_> {
                     allow_missing: check.allow_missing,
                     look_back,
                     now,
+                    ran_at,
                     is_after_outage: self.run.is_long_after(ran_at),
                 };
                 let position = state.files.insert(before.files.unwrap_or_default());

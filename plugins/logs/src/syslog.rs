@@ -80,7 +80,7 @@ impl Subscription {
             Body::Message { priority, text, cut_bytes } if is_own => {
                 if self.max_priority.is_none_or(|max| priority <= max) {
                     scan.skipped_bytes += cut_bytes;
-                    scan.line(text, Origin { source: device, at });
+                    scan.line(text, Origin { source: device, sender: device, at });
                 }
             }
             Body::Dropped(count) if is_own || device == ANY_DEVICE => {

@@ -3,16 +3,20 @@
 //! Invariant: a failure is reported until the leader has had enough results to change the health, even if its window
 //! has ended by then. Matches count from the time at which they were read, so that late ones get a full window.
 
-use std::collections::VecDeque;
+mod matches;
+#[cfg(test)]
+mod tests;
 
-use model::{Metrics, Millis, Outcome, outcome::Severity};
+use std::collections::{BTreeMap, VecDeque};
+
+use model::{Metrics, Millis, Outcome, observation::Fault, outcome::Severity};
 use serde::{Deserialize, Serialize};
-use tail::{Gap, MAX_SAMPLES, Redactor, Sample, Scan};
+use tail::{Gap, MAX_SAMPLES, MAX_SENDERS, Redactor, Sample, Scan};
 
+use self::matches::Matches;
 use crate::declared::LogCheck;
 
-/// Matches are merged into this many buckets, so one may count for 0.5 % longer than the window.
-const BUCKETS: u64 = 200;
+const BEHIND: &str = "the log grows faster than it is read";
 
 /// The circumstances of a run.
 #[derive(Clone, Copy)]
@@ -34,6 +38,22 @@ impl Run<'_> {
 
     fn is_in_window(&self, time: u64) -> bool {
         self.now.saturating_sub(time) < self.check.window.0
+    }
+
+    fn min_matches(&self) -> u64 {
+        self.check.min_matches.unwrap_or(1)
+    }
+
+    fn describe_open(&self, count: u64) -> String {
+        format!("{} in the last {}", matching_lines(count), self.check.window)
+    }
+
+    fn describe_undelivered(&self, count: u64) -> String {
+        format!("{} before the last {}", matching_lines(count), self.check.window)
+    }
+
+    fn describe_overdue(&self) -> String {
+        format!("the expected line has not appeared in the last {}", self.check.window)
     }
 }
 
@@ -59,19 +79,6 @@ impl Deliveries {
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-struct Bucket {
-    at: u64,
-    matches: u64,
-}
-
-/// Matches that have failed the check, and that the leader may not know of yet.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-struct Undelivered {
-    matches: u64,
-    deliveries: Deliveries,
-}
-
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 struct RecentGap {
     gap: Gap,
     at: u64,
@@ -94,9 +101,10 @@ pub(crate) struct Window {
     /// The settings that selected the lines.
     selection: String,
     started_at: u64,
-    buckets: VecDeque<Bucket>,
-    since_recovery: u64,
-    undelivered: Option<Undelivered>,
+    /// The matches of a log with one sender, or of the senders beyond [`MAX_SENDERS`].
+    #[serde(flatten)]
+    unnamed: Matches,
+    senders: BTreeMap<String, Matches>,
     expected_at: Option<u64>,
     gap: Option<RecentGap>,
     totals: Totals,
@@ -122,8 +130,7 @@ impl Window {
         self.expected_at = self.expected_at.max(scan.expected_at);
 
         // If the clock has gone back, nothing may stay in the future.
-        let times = self.buckets.iter_mut().map(|bucket| &mut bucket.at);
-        let times = times.chain(self.gap.iter_mut().map(|recent| &mut recent.at));
+        let times = self.gap.iter_mut().map(|recent| &mut recent.at);
         for time in times.chain(&mut self.expected_at).chain([&mut self.started_at]) {
             *time = run.now.min(*time);
         }
@@ -140,59 +147,105 @@ impl Window {
     }
 
     fn add_matches(&mut self, run: &Run<'_>, scan: &Scan<'_>) {
-        self.buckets.retain(|bucket| run.is_in_window(bucket.at));
-        if scan.matches > 0 {
-            let width = (run.check.window.0 / BUCKETS).max(1);
-            let merged = self.buckets.pop_back_if(|last| last.at / width == run.now / width);
-            let matches = scan.matches + merged.map_or(0, |last| last.matches);
-            self.buckets.push_back(Bucket { at: run.now, matches });
+        self.all_mut().for_each(|matches| matches.expire(run));
+        for (sender, tally) in &scan.senders {
+            if tally.matches > 0 && !sender.is_empty() && self.senders.len() < MAX_SENDERS {
+                self.senders.entry(sender.clone()).or_default();
+            }
+            self.of_sender(sender).add(run, *tally);
         }
-        self.since_recovery += scan.matches;
-        if let Some(before) = scan.recovered_after {
-            self.since_recovery = scan.matches - before;
-            self.undelivered = None;
+        if self.failing(run).is_some() {
+            for (sender, tally) in &scan.senders {
+                let matches = self.of_sender(sender);
+                if tally.matches > 0 && matches.open() > 0 {
+                    matches.start_delivery(tally.matches);
+                }
+            }
         }
-        if let Some(failing) = self.failing(run).filter(|_| scan.matches > 0) {
-            let pending = self.undelivered.take().map_or(0, |one| one.matches + scan.matches);
-            self.undelivered = Some(Undelivered {
-                matches: failing.max(pending),
-                deliveries: Deliveries::default(),
-            });
-        }
-        self.undelivered.take_if(|undelivered| !undelivered.deliveries.is_due(run));
+        self.all_mut().for_each(|matches| matches.deliver(run));
+        self.senders.retain(|_, matches| !matches.is_empty());
     }
 
-    fn matches(&self) -> u64 {
-        self.buckets.iter().map(|bucket| bucket.matches).sum()
+    fn of_sender(&mut self, sender: &str) -> &mut Matches {
+        self.senders.get_mut(sender).unwrap_or(&mut self.unnamed)
     }
 
-    /// Returns the matches in the window since the last recovery, if they fail the check.
+    fn all_mut(&mut self) -> impl Iterator<Item = &mut Matches> {
+        self.senders.values_mut().chain([&mut self.unnamed])
+    }
+
+    fn sum(&self, count: fn(&Matches) -> u64) -> u64 {
+        self.senders.values().chain([&self.unnamed]).map(count).sum()
+    }
+
+    /// Returns the matches in the window since each sender's last recovery, if together they fail the check.
     fn failing(&self, run: &Run<'_>) -> Option<u64> {
-        let count = self.matches().min(self.since_recovery);
-        (count >= run.check.min_matches.unwrap_or(1)).then_some(count)
+        let count = self.sum(Matches::open);
+        (count >= run.min_matches()).then_some(count)
+    }
+
+    fn has_recovered(&self, sender: &str) -> bool {
+        self.senders.get(sender).is_some_and(|one| one.open() == 0 && one.undelivered() == 0)
+    }
+
+    fn is_overdue(&self, run: &Run<'_>) -> bool {
+        run.check.expect.is_some() && !run.is_in_window(self.expected_at.unwrap_or(self.started_at))
+    }
+
+    /// Returns the separate faults behind [`Self::outcome`].
+    pub(crate) fn faults(&self, run: &Run<'_>, scan: &Scan<'_>, redactor: &Redactor) -> Vec<Fault> {
+        let fault = |code: &str, text: String| match run.check.severity {
+            Some(Severity::Warning) => Fault::new(code, text).warning(Millis(0)),
+            Some(Severity::Critical) | None => Fault::new(code, text).critical(Millis(0)),
+        };
+        let is_failing = self.failing(run).is_some();
+        let named = self.senders.iter().map(|(sender, matches)| (Some(sender), matches));
+        let mut faults = Vec::new();
+        for (sender, matches) in named.chain([(None, &self.unnamed)]) {
+            let (count, text) = match (matches.open(), matches.undelivered()) {
+                (open @ 1.., _) if is_failing => (open, run.describe_open(open)),
+                (_, undelivered @ 1..) => (undelivered, run.describe_undelivered(undelivered)),
+                _ => continue,
+            };
+            let found = match sender.map(|sender| redactor.clean(sender)) {
+                Some(sender) => fault("match", format!("{sender}: {text}")).about(&sender),
+                None => fault("match", text),
+            };
+            faults.push(found.measuring(count as f64, Some(run.min_matches() as f64)));
+        }
+        if self.is_overdue(run) {
+            let missing = fault("expect", run.describe_overdue());
+            faults.push(if is_complete(scan) { missing } else { missing.unmeasured() });
+        }
+        if scan.is_behind {
+            faults.push(Fault::new("behind", BEHIND).warning(Millis(0)));
+        }
+        if let Some(RecentGap { gap, .. }) = self.gap.as_ref().filter(|recent| recent.gap.is_loss) {
+            faults.push(Fault::new("gap", &gap.reason).warning(Millis(0)));
+        }
+        faults
     }
 
     /// Returns the outcome, or the reason that it is unknown. Unreadable input does not hide matches in the rest.
     pub(crate) fn outcome(&self, run: &Run<'_>, scan: &Scan<'_>) -> Result<Outcome, String> {
-        let LogCheck { window, expect, severity, quote, .. } = run.check;
+        let LogCheck { expect, severity, quote, .. } = run.check;
         let mut reasons = Vec::new();
         if let Some(count) = self.failing(run) {
-            reasons.push(format!("{} in the last {window}", matching_lines(count)));
-        } else if let Some(Undelivered { matches, .. }) = &self.undelivered {
-            reasons.push(format!("{} before the last {window}", matching_lines(*matches)));
+            reasons.push(run.describe_open(count));
+        } else if let count @ 1.. = self.sum(Matches::undelivered) {
+            reasons.push(run.describe_undelivered(count));
         } else if let Some(problem) = &scan.problem {
             return Err(problem.clone());
         }
-        let last_match = self.samples.back().filter(|_| !reasons.is_empty());
-        let is_complete = scan.problem.is_none() && !scan.is_behind;
-        let is_overdue = !run.is_in_window(self.expected_at.unwrap_or(self.started_at));
-        if expect.is_some() && is_overdue && is_complete {
-            reasons.push(format!("the expected line has not appeared in the last {window}"));
+        let last_match = self.samples.iter().rfind(|sample| !self.has_recovered(&sample.source));
+        let last_match = last_match.filter(|_| !reasons.is_empty());
+        if self.is_overdue(run) && is_complete(scan) {
+            reasons.push(run.describe_overdue());
         }
         let mut severity = (!reasons.is_empty()).then(|| severity.unwrap_or(Severity::Critical));
         reasons.extend(scan.problem.clone());
         if scan.is_behind {
-            reasons.push("the log grows faster than it is read".to_owned());
+            reasons.push(BEHIND.to_owned());
         }
         let gap = self.gap.as_ref().map(|recent| &recent.gap);
         reasons.extend(gap.map(|gap| gap.reason.clone()));
@@ -220,7 +273,7 @@ impl Window {
 
     pub(crate) fn metrics(&self, now: u64, scan: &Scan<'_>) -> Metrics {
         let mut metrics = Metrics::default()
-            .with("matches", self.matches() as f64)
+            .with("matches", self.sum(Matches::in_window) as f64)
             .with("matches_total", self.totals.matches as f64)
             .with("lines_total", self.totals.lines as f64)
             .with("skipped_bytes_total", self.totals.skipped_bytes as f64)
@@ -235,6 +288,10 @@ impl Window {
         }
         metrics
     }
+}
+
+fn is_complete(scan: &Scan<'_>) -> bool {
+    scan.problem.is_none() && !scan.is_behind
 }
 
 pub(crate) fn matching_lines(count: u64) -> String {

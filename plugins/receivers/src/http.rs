@@ -13,6 +13,7 @@ use client::{
 };
 use model::{
     Millis, WallTime,
+    attempt::Attempt,
     decode::{texts, word},
     kind::Table,
 };
@@ -22,7 +23,7 @@ use url::Url;
 
 use crate::{
     check::{check_file, expect, one_line},
-    path, read,
+    delivery, path, read,
 };
 
 /// Maximum number of response bytes that are read.
@@ -32,8 +33,6 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Upper bound for a retry delay requested by a receiver, in seconds.
 const MAX_RETRY_AFTER_SECS: u64 = 3_600;
 
-/// Start of the summary of a response, before its status.
-const STATUS_PREFIX: &str = "HTTP ";
 /// URL components of at least this many bytes are treated as secrets.
 const MIN_SECRET_LEN: usize = 8;
 
@@ -332,7 +331,9 @@ pub async fn call(request: RequestBuilder) -> Result<HttpResponse, Outcome> {
         ErrorKind::Connect => Outcome::NotSent(describe(error), None),
         ErrorKind::Timeout | ErrorKind::Interrupted => Outcome::Unknown(describe(error)),
     };
+    delivery::record(None);
     let mut response = request.send().await.map_err(failed)?;
+    delivery::record(Some(Attempt::of_status(response.status().as_u16())));
     let retry_after = retry_after(&response, WallTime(jiff::Timestamp::now().as_millisecond()));
     let url = response.url();
     // Servers often echo the URL in error responses.
@@ -352,20 +353,6 @@ pub async fn call(request: RequestBuilder) -> Result<HttpResponse, Outcome> {
     })
 }
 
-/// True if the message was not delivered, but might be from another node: there was no HTTP response, or the status
-/// rejects the sender's address or credentials. The status is read from the reason, because outcomes are a stored format.
-#[must_use]
-pub fn may_depend_on_sender(outcome: &Outcome) -> bool {
-    match outcome {
-        Outcome::NotSent(reason, None) => !reason.starts_with(STATUS_PREFIX),
-        Outcome::Refused(reason) => {
-            let status = reason.strip_prefix(STATUS_PREFIX).and_then(|rest| rest.get(..3));
-            matches!(status, Some("401" | "403" | "407"))
-        }
-        Outcome::Sent | Outcome::NotSent(_, Some(_)) | Outcome::Unknown(_) => false,
-    }
-}
-
 /// Clamps a retry delay requested by a receiver.
 pub(crate) fn retry_delay(seconds: u64) -> Millis {
     Millis::from_secs(seconds.clamp(1, MAX_RETRY_AFTER_SECS))
@@ -381,13 +368,9 @@ impl HttpResponse {
     pub(crate) fn summary(&self) -> String {
         let body =
             self.secrets.iter().fold(self.body.clone(), |body, secret| body.replace(secret, "…"));
-        format!(
-            "{STATUS_PREFIX}{} {:.200}",
-            self.status,
-            body.trim().replace(char::is_control, " ")
-        )
-        .trim_end()
-        .to_owned()
+        format!("HTTP {} {:.200}", self.status, body.trim().replace(char::is_control, " "))
+            .trim_end()
+            .to_owned()
     }
 
     /// Rejects HTML, because a channel's link or a proxy's login page may also respond with status 200.

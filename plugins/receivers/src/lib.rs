@@ -7,6 +7,7 @@
 
 mod check;
 mod declared;
+mod delivery;
 mod destination;
 mod form;
 mod http;
@@ -27,8 +28,9 @@ use std::{
 use alerts::{Channel, Scope, template::Library};
 pub use check::{check_file, check_url};
 pub use declared::{GLOBAL, HTTP_CONFIG, RECEIVER, URL, secret};
+pub use delivery::Delivery;
 pub use form::{Field, Form, forms};
-pub use http::{Http, HttpResponse, call, may_depend_on_sender, url};
+pub use http::{Http, HttpResponse, call, url};
 use kinds::{KINDS, Kind};
 pub use message::RenderedMessage;
 use model::{Millis, kind::Table};

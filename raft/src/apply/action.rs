@@ -31,6 +31,9 @@ pub(super) fn apply(context: &mut Context<'_>, sequence: Sequence, update: &Acti
         decided_from: None,
         description: None,
         change: None,
+        faults: Vec::new(),
+        ended_faults: Vec::new(),
+        reason_code: None,
         action: Some(Box::new(update.clone())),
     };
     events::append(context, event);

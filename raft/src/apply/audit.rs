@@ -79,6 +79,7 @@ fn perform(context: &mut Context<'_>, scope: &Selector, action: &AuditedAction) 
         AuditedAction::SetNodeState { node, standing, left } => {
             nodes::set_state(context, *node, *standing, *left)
         }
+        AuditedAction::DismissFault(dismissal) => super::dismiss::apply(context, dismissal),
         AuditedAction::AllowNode { node } => nodes::allow(context, *node),
         AuditedAction::ChangeSink(change) => sinks::change(context, change),
         AuditedAction::AddToken(token) => tokens::add(context, token),
@@ -100,6 +101,7 @@ fn check_scope(
             (present(&registration.spec.id), Some(&registration.spec.labels))
         }
         AuditedAction::Remove(removal) => (present(&removal.id), None),
+        AuditedAction::DismissFault(dismissal) => (present(&dismissal.resource), None),
         _ => return Ok(()),
     };
     let is_out_of_scope = |labels: &Labels| !scope.matches(labels);

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use model::{
     HealthStatus, Metrics, Resource,
     event::{DESCRIPTION_RULES, DecidedFrom, Event, EventKind},
+    fault::{EndedFault, Ending},
     health::{self, Input},
 };
 
@@ -21,7 +22,7 @@ pub(super) fn evaluate(
     input: Input,
 ) -> Arc<Resource> {
     let spec = Arc::clone(&resource.spec);
-    let change = resource.state.health.observe(&spec.policy, context.now(), &input);
+    let change = resource.observe(context.now(), context.wall(), &input);
     resource.state.suppressed_by = parents::cause_of(context, &resource);
     let Some(change) = change else {
         parents::track_suppression(context, &resource, false);
@@ -70,6 +71,15 @@ pub(super) fn next_event(
     let sequence = resource.state.sequence.next();
     let offset = context.state.head.outbox_head.next();
     resource.state.sequence = sequence;
+    let mut faults = Vec::new();
+    let mut ended_faults = resource.take_unpublished_endings();
+    if resource.state.health.tracks_faults() {
+        faults = resource.faults();
+    }
+    if kind == EventKind::Removed {
+        let removed = |fault| EndedFault { fault, how: Ending::Removed, at: context.wall() };
+        ended_faults.extend(faults.drain(..).map(removed));
+    }
     Event {
         kind,
         resource_id: resource.id().clone(),
@@ -91,6 +101,9 @@ pub(super) fn next_event(
             .then(|| Box::new((&*resource.spec).into())),
         action: None,
         change: None,
+        faults,
+        ended_faults,
+        reason_code: resource.state.health.tracks_faults().then(|| resource.reason_code()),
     }
 }
 

@@ -87,11 +87,13 @@ fn apply_update(
             if present.is_some_and(|row| row.spec.check != spec.check) {
                 remove::remove(context, id);
             }
-            declare(context, source, spec, source_observation.clone().sanitized());
+            let observation = source_observation.clone().sanitized_for(context.rules());
+            declare(context, source, spec, observation);
         }
         SourceUpdate::Seen(_, source_observation) => {
             if let Some(row) = present {
-                apply_observation(context, (*row).clone(), source_observation.clone().sanitized());
+                let observation = source_observation.clone().sanitized_for(context.rules());
+                apply_observation(context, (*row).clone(), observation);
             }
         }
         SourceUpdate::Checked(spec) => {

@@ -122,6 +122,7 @@ fn fresh(context: &mut Context<'_>, spec: Arc<ResourceSpec>, owner: Owner) -> Re
             missed: None,
             diagnosis: None,
             job: None,
+            faults: None,
         },
         spec,
     }

@@ -34,7 +34,7 @@ pub(super) fn raise(context: &mut Context<'_>, version: u32) -> Reply {
     let all: Vec<_> = context.state.resources.values().cloned().collect();
     for resource in all {
         let mut resource = Arc::unwrap_or_clone(resource);
-        resource.state.health.set_rules(version);
+        resource.set_rules(version);
         if begins_uptime {
             uptime::mark(context, &resource);
         }

@@ -8,13 +8,15 @@ mod tests;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    sync::Arc,
     time::Duration,
 };
 
 use futures_util::future::BoxFuture;
-use model::NodeId;
+use model::{NodeId, legacy_text::peer_calls};
 use parking_lot::RwLock;
 use tokio::time::Instant;
+use tracing::debug;
 
 use super::{
     ClusterManager,
@@ -22,12 +24,38 @@ use super::{
 };
 use crate::{
     command::{NodeDescription, NodeStanding},
-    group::peer::MAX_CALL_TIMEOUT,
+    group::peer::{MAX_CALL_TIMEOUT, PeerError, decode},
 };
 
+/// The reason why a call to another node has no response. The text is only for display.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum PeerCallError {
+    /// No handler has received the request, so a retry is safe, also on another node.
+    #[error("{0}")]
+    NotSent(String),
+    /// The request may have been executed: the response was lost or late, or the handler failed.
+    #[error("{0}")]
+    Unknown(String),
+    /// The node does not have the call or cannot decode the request, and has executed nothing. It runs an older version,
+    /// or has not registered the call yet.
+    #[error("{0}")]
+    Unsupported(String),
+}
+
+/// The reason why this node has no response to a call.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ServeError {
+    #[error("this node is starting")]
+    Starting,
+    #[error("{0}")]
+    Unsupported(String),
+    #[error("{0}")]
+    Failed(String),
+}
+
 /// Takes the request body and a deadline, and returns the response body.
-type Handler =
-    Box<dyn Fn(Vec<u8>, Instant) -> BoxFuture<'static, Result<Vec<u8>, String>> + Send + Sync>;
+pub(crate) type Handler =
+    Arc<dyn Fn(Vec<u8>, Instant) -> BoxFuture<'static, Result<Vec<u8>, ServeError>> + Send + Sync>;
 
 /// The handlers of this node, by the name of their call.
 #[derive(Default)]
@@ -39,22 +67,37 @@ impl Handlers {
         assert!(previous.is_none(), "the call `{name}` is registered twice");
     }
 
+    /// Runs the handler of a call. A caller without `reads_outcomes` gets every failure as an error.
     pub(super) async fn serve(
         &self,
         name: &str,
         body: Vec<u8>,
         millis: u64,
-    ) -> Result<Vec<u8>, String> {
+        reads_outcomes: bool,
+    ) -> Result<NodeResponse, String> {
         let deadline = Instant::now() + Duration::from_millis(millis).min(MAX_CALL_TIMEOUT);
-        let response = {
-            let handlers = self.0.read();
-            match handlers.get(name) {
-                Some(handler) => handler(body, deadline),
-                None if handlers.is_empty() => return Err("this node is starting".to_owned()),
-                None => return Err(unknown_call(name)),
-            }
+        let outcome = match self.find(name) {
+            Ok(handler) => handler(body, deadline).await,
+            Err(error) => Err(error),
         };
-        response.await
+        match outcome {
+            Ok(body) => Ok(NodeResponse::Called(body)),
+            Err(ServeError::Starting) if reads_outcomes => Ok(NodeResponse::Starting),
+            Err(ServeError::Unsupported(reason)) if reads_outcomes => {
+                debug!(reason, "a call from another node is not supported");
+                Ok(NodeResponse::Unsupported)
+            }
+            Err(error) => Err(error.to_string()),
+        }
+    }
+
+    fn find(&self, name: &str) -> Result<Handler, ServeError> {
+        let handlers = self.0.read();
+        match handlers.get(name) {
+            Some(handler) => Ok(Arc::clone(handler)),
+            None if handlers.is_empty() => Err(ServeError::Starting),
+            None => Err(ServeError::Unsupported(unknown_call(name))),
+        }
     }
 }
 
@@ -68,9 +111,44 @@ fn request(name: &str, body: Vec<u8>, time_limit: Duration) -> NodeRequest {
     let millis = u64::try_from(time_limit.as_millis()).unwrap_or(u64::MAX);
     if legacy::NAMES.contains(&name) {
         debug_assert_eq!(legacy::infer_name(&body), name, "version 0.2.0 would misread this body");
-        NodeRequest::LegacyCall { body, millis, name: name.to_owned() }
+        NodeRequest::LegacyCall { body, millis, name: name.to_owned(), reads_outcomes: true }
     } else {
-        NodeRequest::Call { name: name.to_owned(), body, millis }
+        NodeRequest::Call { name: name.to_owned(), body, millis, reads_outcomes: true }
+    }
+}
+
+/// Returns the response body of the call `name`, or classifies its failure.
+fn outcome(
+    node: NodeId,
+    name: &str,
+    response: Result<Vec<u8>, PeerError>,
+) -> Result<Vec<u8>, PeerCallError> {
+    let response = match response {
+        Ok(bytes) => decode(&bytes).map_err(|error| PeerCallError::Unknown(error.to_string()))?,
+        Err(PeerError::Rejected { detail, .. }) if peer_calls::is_starting(&detail) => {
+            NodeResponse::Starting
+        }
+        Err(PeerError::Rejected { detail, .. }) if peer_calls::is_unsupported(&detail) => {
+            NodeResponse::Unsupported
+        }
+        Err(error @ PeerError::Unreachable { .. }) => {
+            return Err(PeerCallError::NotSent(error.to_string()));
+        }
+        Err(
+            error @ (PeerError::TimedOut { .. }
+            | PeerError::Lost { .. }
+            | PeerError::Rejected { .. }),
+        ) => return Err(PeerCallError::Unknown(error.to_string())),
+    };
+    match response {
+        NodeResponse::Called(body) => Ok(body),
+        NodeResponse::Starting => Err(PeerCallError::NotSent(format!("node {node} is starting"))),
+        NodeResponse::Unsupported => Err(PeerCallError::Unsupported(format!(
+            "node {node} does not support the call `{name}`; upgrade it if it runs an older version"
+        ))),
+        NodeResponse::Report(_) | NodeResponse::Done | NodeResponse::Sinks(_) => {
+            Err(PeerCallError::Unknown("the node sent an unexpected response".to_owned()))
+        }
     }
 }
 
@@ -120,21 +198,16 @@ impl ClusterManager {
         self.members().find(|(_, facts)| facts.name == name).map(|(node, _)| node)
     }
 
-    /// Calls a handler on another node.
-    ///
-    /// # Errors
-    /// The node is unreachable or too slow, has no such handler, or the handler failed.
+    /// Calls a handler on another node, which has `time_limit`, and waits `transit` longer for its response.
     pub(crate) async fn call_node(
         &self,
         node: NodeId,
         name: &str,
         body: Vec<u8>,
-        (time_limit, timeout): (Duration, Duration),
-    ) -> Result<Vec<u8>, String> {
-        let response = self.request_node(node, &request(name, body, time_limit), timeout).await;
-        match response.map_err(|error| legacy::explain(error, name))? {
-            NodeResponse::Called(body) => Ok(body),
-            _ => Err("the node sent an unexpected response".to_owned()),
-        }
+        time_limit: Duration,
+        transit: Duration,
+    ) -> Result<Vec<u8>, PeerCallError> {
+        let call = request(name, body, time_limit).to_call(time_limit + transit);
+        outcome(node, name, self.transport.call(node, call).await)
     }
 }

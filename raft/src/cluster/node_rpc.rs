@@ -32,9 +32,16 @@ pub(crate) enum NodeRequest {
     /// Requests the status of the node's sinks.
     Sinks,
     /// One of the [`legacy`] calls. Version 0.2.0 ignores `name`, and from it `name` is empty.
-    LegacyCall { body: Vec<u8>, millis: u64, name: String },
+    LegacyCall { body: Vec<u8>, millis: u64, name: String, reads_outcomes: bool },
     /// Any other call, whose handler has `millis`. Version 0.2.0 cannot decode this variant, so it runs nothing.
-    Call { name: String, body: Vec<u8>, millis: u64 },
+    /// `reads_outcomes` is false up to version 0.4.0, which cannot decode `Starting` and `Unsupported`.
+    Call { name: String, body: Vec<u8>, millis: u64, reads_outcomes: bool },
+}
+
+impl NodeRequest {
+    pub(super) fn to_call(&self, deadline: Duration) -> Call {
+        Call { group: NODE, body: encode(self, 0), deadline, priority: Priority::Immediate }
+    }
 }
 
 /// The response to a [`NodeRequest`].
@@ -44,6 +51,10 @@ pub(crate) enum NodeResponse {
     Done,
     Sinks(Vec<SinkHealth>),
     Called(Vec<u8>),
+    /// The node serves no calls yet.
+    Starting,
+    /// The node does not have the call, or cannot decode its request.
+    Unsupported,
 }
 
 impl ClusterManager {
@@ -65,8 +76,7 @@ impl ClusterManager {
         request: &NodeRequest,
         deadline: Duration,
     ) -> Result<NodeResponse, String> {
-        let call =
-            Call { group: NODE, body: encode(request, 0), deadline, priority: Priority::Immediate };
+        let call = request.to_call(deadline);
         let response = self.transport.call(node, call).await.map_err(|e| e.to_string())?;
         decode(&response).map_err(|error| error.to_string())
     }
@@ -102,13 +112,12 @@ impl ClusterManager {
             }
             NodeRequest::Report => NodeResponse::Report(self.node_report()),
             NodeRequest::Sinks => NodeResponse::Sinks(self.node_sinks()),
-            NodeRequest::LegacyCall { body, millis, name } if name.is_empty() => {
-                let name = legacy::infer_name(&body);
-                NodeResponse::Called(self.handlers.serve(name, body, millis).await?)
+            NodeRequest::LegacyCall { body, millis, name, .. } if name.is_empty() => {
+                self.handlers.serve(legacy::infer_name(&body), body, millis, false).await?
             }
-            NodeRequest::LegacyCall { body, millis, name }
-            | NodeRequest::Call { name, body, millis } => {
-                NodeResponse::Called(self.handlers.serve(&name, body, millis).await?)
+            NodeRequest::LegacyCall { body, millis, name, reads_outcomes }
+            | NodeRequest::Call { name, body, millis, reads_outcomes } => {
+                self.handlers.serve(&name, body, millis, reads_outcomes).await?
             }
             NodeRequest::Finish { group } => {
                 self.finish_change(group).await.map_err(|error| error.to_string())?;

@@ -72,6 +72,8 @@ pub enum AuditedAction {
     },
     /// See [`Command::SetRecurringMaintenance`].
     SetRecurringMaintenance(Box<RecurringWindow>),
+    /// See [`Command::DismissFault`].
+    DismissFault(Box<super::Dismissal>),
 }
 
 /// An API token as stored in `meta`.
@@ -98,7 +100,10 @@ pub struct Token {
 impl AuditedAction {
     /// Returns true if the action is applied in `meta`.
     pub(crate) const fn is_for_meta(&self) -> bool {
-        !matches!(self, Self::Register(_) | Self::Remove(_) | Self::ChangeSink(_))
+        !matches!(
+            self,
+            Self::Register(_) | Self::Remove(_) | Self::ChangeSink(_) | Self::DismissFault(_)
+        )
     }
 
     /// Converts the action to a command, which is audited if `audit` is given.
@@ -120,6 +125,7 @@ impl AuditedAction {
             Self::RestartLock(change) => Command::RestartLock(change),
             Self::ReplaceNode { node, left } => Command::ReplaceNode { node, left },
             Self::SetRecurringMaintenance(set) => Command::SetRecurringMaintenance(set),
+            Self::DismissFault(dismissal) => Command::DismissFault(dismissal),
             // These actions are always audited.
             Self::External | Self::AddToken(_) | Self::RevokeToken(_) => {
                 Self::into_command(self, Some(AuditRecord::default()))

@@ -3,6 +3,7 @@
 use futures_util::future::BoxFuture;
 use model::{
     NodeId, ShardId,
+    fault::FAULT_RULES,
     maintenance::{Maintenance, Recurrence},
 };
 
@@ -11,8 +12,8 @@ use crate::{
     base::error::ProposeError,
     cluster::restart_lock::RestartPermission,
     command::{
-        AuditRecord, AuditedAction, Envelope, NodeStanding, Registration, Rejection, Removal,
-        Reply, SinkChange, Token,
+        AuditRecord, AuditedAction, Dismissal, Envelope, NodeStanding, Registration, Rejection,
+        Removal, Reply, SinkChange, Token,
     },
     group::batcher::Committed,
     groups::maintenance::MaintenanceOutcome,
@@ -52,6 +53,22 @@ impl<'a> AuditedWriter<'a> {
         request: Option<String>,
     ) -> BoxFuture<'a, Result<Committed, ProposeError>> {
         Box::pin(self.shards.groups().remove(removal, request, self.audit))
+    }
+
+    /// Ends a fault whose subject can no longer be measured.
+    pub fn dismiss_fault(
+        self,
+        dismissal: Dismissal,
+        request: Option<String>,
+    ) -> BoxFuture<'a, Result<Committed, ProposeError>> {
+        Box::pin(async move {
+            let groups = self.shards.groups();
+            let shard = groups.shard_of(&dismissal.resource);
+            groups.group(shard).require_rules(FAULT_RULES)?;
+            let action = AuditedAction::DismissFault(Box::new(dismissal));
+            let command = groups.command_for(groups.group(shard), action, self.audit)?;
+            groups.propose(shard, Envelope { request, command }).await
+        })
     }
 
     /// Sets or, with `None`, deletes a maintenance window.

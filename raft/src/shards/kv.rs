@@ -8,7 +8,7 @@ use std::{
 
 use futures_util::future::BoxFuture;
 use model::{
-    HealthStatus, Resource, Revision, ShardId, ShardTime, WallTime,
+    Resource, Revision, ShardId, ShardTime, WallTime,
     uptime::{RemovedResource, Span},
 };
 use tokio::sync::watch;
@@ -161,11 +161,7 @@ impl Shards {
     /// Returns a shard's resources that are not HEALTHY, from the local replica.
     #[must_use]
     pub fn local_unhealthy(&self, shard: ShardId) -> Vec<Arc<Resource>> {
-        let state = self.groups().group(shard).replica.state.read();
-        let unhealthy =
-            HealthStatus::ALL.into_iter().filter(|status| *status != HealthStatus::Healthy);
-        let ids = unhealthy.flat_map(|status| state.index.with_status(status));
-        ids.filter_map(|id| state.resources.get(id).cloned()).collect()
+        self.groups().group(shard).replica.state.read().unhealthy()
     }
 
     /// Calls `visit` with the health timeline of each `wanted` resource of a shard. Blocks the thread.

@@ -1,10 +1,7 @@
 //! Cluster membership and calls between nodes.
 
-use std::time::Duration;
-
 use futures_util::future::BoxFuture;
 use model::NodeId;
-use tokio::time::Instant;
 
 use super::Shards;
 use crate::{
@@ -143,41 +140,6 @@ impl Shards {
     /// and a group that needs this voter would be blocked until then.
     pub fn on_reconnect(&self, node: NodeId) {
         self.manager.on_reconnect(node);
-    }
-
-    /// Serves the call `name` for other nodes. `handler` gets a clone of `state`, the request body and a deadline,
-    /// and returns the response body. It must validate the request and limit its own concurrency.
-    ///
-    /// # Panics
-    /// The name is already registered.
-    pub fn register_call<S, F>(
-        &self,
-        name: &'static str,
-        state: S,
-        handler: impl Fn(S, Vec<u8>, Instant) -> F + Send + Sync + 'static,
-    ) where
-        S: Clone + Send + Sync + 'static,
-        F: Future<Output = Result<Vec<u8>, String>> + Send + 'static,
-    {
-        self.manager.handlers.register(
-            name,
-            Box::new(move |body, deadline| Box::pin(handler(state.clone(), body, deadline))),
-        );
-    }
-
-    /// Calls the handler that another node has registered as `name`. `time_limit` sets the handler's deadline, and
-    /// `timeout` limits the wait for the response.
-    ///
-    /// # Errors
-    /// The node is unreachable or too slow, has no such handler, or the handler failed.
-    pub fn call_node<'a>(
-        &'a self,
-        node: NodeId,
-        name: &'a str,
-        body: Vec<u8>,
-        (time_limit, timeout): (Duration, Duration),
-    ) -> BoxFuture<'a, Result<Vec<u8>, String>> {
-        Box::pin(self.manager.call_node(node, name, body, (time_limit, timeout)))
     }
 
     /// The member of the cluster with this name.

@@ -101,7 +101,7 @@ pub(crate) struct Keys {
 }
 
 impl Keys {
-    pub(crate) fn new(group: u64) -> Self {
+    pub(crate) const fn new(group: u64) -> Self {
         Self { group }
     }
 

@@ -37,7 +37,7 @@ pub(crate) fn is_recovering(row: &Resource) -> bool {
     let state = &row.state;
     let is_failing =
         matches!(state.health.beneath(), HealthStatus::Warning | HealthStatus::Critical);
-    let has_passed = || state.health.last_result().is_some_and(|result| result.starts_with("ok"));
+    let has_passed = || state.health.has_passed();
     if !is_failing || row.spec.check.feed().is_some() || !has_passed() {
         return false;
     }

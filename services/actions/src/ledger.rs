@@ -15,6 +15,7 @@ mod triggers;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use alerts::Obstacle;
 pub(crate) use inputs::{Firing, Inputs, Inventory, Monitored, Share};
 use kit::action::Call;
 use model::{WallTime, cron::Calendar};
@@ -122,10 +123,11 @@ impl Ledger {
     }
 
     /// Ends a run without a call, for a reason that may pass.
-    fn defer(&mut self, id: u64, state: State, reason: &str, inputs: &Inputs<'_>) {
+    fn defer(&mut self, id: u64, state: State, obstacle: Obstacle, inputs: &Inputs<'_>) {
         let run = self.edit(id);
         run.is_deferred = true;
-        run.transition(state, reason, None, inputs.now);
+        run.transition(state, &obstacle.to_string(), None, inputs.now);
+        run.obstacle = Some(obstacle);
     }
 
     fn prune(&mut self, inputs: &Inputs<'_>) {
@@ -182,8 +184,4 @@ fn draft(
         location,
         ..Run::default()
     }
-}
-
-pub(crate) fn encode<T: From<Vec<u8>>>(value: &impl Serialize) -> T {
-    serde_json::to_vec(value).expect("messages are plain data").into()
 }

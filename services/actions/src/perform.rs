@@ -5,12 +5,16 @@ use std::{panic::AssertUnwindSafe, time::Duration};
 use futures_util::FutureExt;
 use kit::action::{ActionError, Call, Step, StepOutput};
 use model::Millis;
+use raft::{PeerCall, PeerCallError};
 use serde::{Deserialize, Serialize};
-use tokio::time::{Instant, sleep};
+use tokio::{
+    runtime::Handle,
+    time::{Instant, sleep},
+};
 
-use crate::{Action, Actions, Request, Run, action::Runner, failover::Failover, ledger::encode};
+use crate::{Action, Actions, Request, Run, action::Runner, failover::Failover};
 
-const CALL: &str = "actions.step";
+static CALL: PeerCall<StepRequest, StepResult> = PeerCall::json("actions.step");
 /// Time for a response to travel between nodes.
 const TRANSIT: Duration = Duration::from_secs(2);
 /// Time for which the result of a call is offered to the leader, which may have changed.
@@ -31,11 +35,10 @@ struct StepRequest {
 }
 
 pub(crate) fn register_call(service: &Actions) {
-    service.shards.register_call(CALL, service.clone(), |service, body, _| async move {
-        let request = serde_json::from_slice(&body).map_err(|error| error.to_string())?;
-        // A separate task, so that the call is not cut off if the leader dies.
-        let result = tokio::spawn(async move { service.perform_for_peer(&request).await }).await;
-        result.map(|result| encode(&result)).map_err(|error| error.to_string())
+    // A separate task, so that the call is not cut off if the leader dies.
+    let runtime = Handle::current();
+    CALL.register_on(runtime, &service.shards, service.clone(), |service, request, _| async move {
+        Ok(service.perform_for_peer(&request).await)
     });
 }
 
@@ -121,12 +124,15 @@ impl Actions {
         if node == self.shards.node_id() {
             return self.perform_here(request).await;
         }
-        let response =
-            self.shards.call_node(node, CALL, encode(request), (timeout, timeout + TRANSIT)).await;
-        let result = response
-            .and_then(|body| serde_json::from_slice(&body).map_err(|error| error.to_string()));
-        result
-            .map_err(|error| ActionError::Unknown(format!("no result from node {name}: {error}")))?
+        match CALL.call_with_transit(&self.shards, node, request, timeout, TRANSIT).await {
+            Ok(result) => result,
+            Err(PeerCallError::Unknown(reason)) => {
+                Err(ActionError::Unknown(format!("no result from node {name}: {reason}")))
+            }
+            Err(PeerCallError::NotSent(reason) | PeerCallError::Unsupported(reason)) => {
+                Err(ActionError::NotSent(format!("nothing was sent to node {name}: {reason}")))
+            }
+        }
     }
 
     async fn perform_for_peer(&self, request: &StepRequest) -> StepResult {

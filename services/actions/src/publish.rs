@@ -4,8 +4,8 @@
 
 use std::time::Duration;
 
-use alerts::LeaderRequest;
-use model::{Sequence, event::ActionUpdate};
+use alerts::{LeaderRequest, Quote, TimelineEvent};
+use model::{Sequence, event::ActionUpdate, fault::FAULT_RULES};
 use raft::AuditRecord;
 use serde_json::json;
 use tokio::time::sleep;
@@ -24,12 +24,30 @@ impl Actions {
                 .await;
             let is_routine = update.state == State::Queued.as_str() && run.approved_by.is_none();
             if let Some(incident) = run.incident.filter(|_| !is_routine) {
-                let entry = LeaderRequest::Annotate(incident, update.to_string());
+                let is_upgraded = self.shards.rules_version() >= FAULT_RULES;
+                let entry = match timeline_event(run, update).filter(|_| is_upgraded) {
+                    Some(event) => LeaderRequest::Record(incident, Box::new(event)),
+                    None => LeaderRequest::Annotate(incident, update.to_string()),
+                };
                 retry(|| self.pager.submit(&entry)).await;
             }
             retry(|| self.shards.publish_action(Sequence(sequence), update.clone())).await;
         }
     }
+}
+
+/// Returns `None` if version 0.4.0 has ended the run, and stored the obstacle only as text.
+fn timeline_event(run: &Run, update: &ActionUpdate) -> Option<TimelineEvent> {
+    let is_last = update.state == run.state.as_str();
+    if !(run.is_deferred && is_last) {
+        return Some(TimelineEvent::Action {
+            text: Quote::new(&update.to_string()),
+            obstacle: None,
+        });
+    }
+    let obstacle = run.obstacle.clone()?;
+    let heading = ActionUpdate { detail: String::new(), ..update.clone() };
+    Some(TimelineEvent::Action { text: Quote::new(&heading.to_string()), obstacle: Some(obstacle) })
 }
 
 fn audit_record(update: &ActionUpdate) -> AuditRecord {

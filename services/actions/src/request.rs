@@ -1,5 +1,6 @@
 //! Requests that any node sends to the leader of `meta`.
 
+use alerts::Obstacle;
 use kit::action::{ActionError, StepOutput};
 use model::{ResourceId, WallTime};
 use serde::{Deserialize, Serialize};
@@ -69,12 +70,38 @@ pub enum RequestError {
     /// A limit or the current state forbids the request.
     #[error("{0}")]
     Rejected(String),
+    /// A guard or a limit prevents a requested run.
+    #[error("cannot run {subject}: {obstacle}; nothing was started")]
+    Blocked {
+        /// The action and the target.
+        subject: String,
+        /// The reason.
+        obstacle: Obstacle,
+    },
+    /// The run to decide on has already been rejected or cancelled.
+    #[error("the state of run {id} is `{state}`: {obstacle}")]
+    NotRun {
+        /// The number of the run.
+        id: u64,
+        /// The name of its state.
+        state: String,
+        /// The reason for that state.
+        obstacle: Obstacle,
+    },
     /// The leader did not confirm the request, which may still take effect.
     #[error("{0}")]
     Unavailable(String),
 }
 
 impl RequestError {
+    /// Returns the error as a node of version 0.4.0 can decode it.
+    pub(crate) fn without_obstacle(self) -> Self {
+        match self {
+            Self::Blocked { .. } | Self::NotRun { .. } => Self::Rejected(self.to_string()),
+            Self::NotFound(_) | Self::Rejected(_) | Self::Unavailable(_) => self,
+        }
+    }
+
     /// The error for a run that does not exist.
     #[must_use]
     pub fn no_run(id: u64) -> Self {

@@ -1,6 +1,6 @@
 //! The stored record of a run: one action on one target.
 
-use alerts::Now;
+use alerts::{Now, Obstacle, Reader, legacy_text};
 use kit::action::{Call, Plan};
 use model::{Incarnation, ResourceId, event::ActionUpdate, outcome::sanitize};
 use serde::{Deserialize, Serialize};
@@ -99,6 +99,9 @@ pub struct Run {
     pub state: State,
     /// The reason for that state.
     pub detail: String,
+    /// The reason as data, if a guard or a limit ended the run. Version 0.4.0 does not store this.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) obstacle: Option<Obstacle>,
     /// The exact change, once it is prepared.
     pub plan: Option<Plan>,
     /// The approver.
@@ -141,6 +144,16 @@ impl Run {
     #[must_use]
     pub fn resource(&self) -> Option<&ResourceId> {
         self.call.target.as_ref().map(|target| &target.id)
+    }
+
+    /// Returns the reason for its state, without what is outside the reader's scope.
+    #[must_use]
+    pub fn detail_for(&self, reader: Reader<'_>) -> String {
+        match &self.obstacle {
+            Some(obstacle) => sanitize(&obstacle.render(reader)),
+            None if self.is_deferred => legacy_text::redact_obstacle(&self.detail, reader),
+            None => reader.quote(&self.detail),
+        }
     }
 
     pub(crate) fn summary(&self) -> String {

@@ -7,7 +7,7 @@ use hub::Hub;
 use kit::action::ActionContext;
 use model::event::ACTION_RULES;
 use pager::Pager;
-use raft::{LeaderCall, Shards};
+use raft::{PeerCall, Shards};
 use tokio::{
     sync::{Mutex, mpsc, oneshot, watch},
     time::timeout,
@@ -20,7 +20,7 @@ use crate::{
     perform,
 };
 
-static CALL: LeaderCall<Request, Response> = LeaderCall::json("actions.request", REQUEST_TIMEOUT);
+static CALL: PeerCall<Request, Response> = PeerCall::json("actions.request");
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(8);
 pub(crate) const MAX_QUEUED_REQUESTS: usize = 256;
 
@@ -70,7 +70,7 @@ impl Actions {
             queue,
             stop: CancellationToken::new(),
         };
-        CALL.register(shards, service.clone(), Self::serve);
+        CALL.register(shards, service.clone(), |service, request, _| service.serve(request));
         perform::register_call(&service);
         tokio::spawn(shards.while_leader(
             "actions-leader",
@@ -114,15 +114,21 @@ impl Actions {
         if self.shards.rules_version() < ACTION_RULES {
             return Err(unavailable("actions are supported once every node runs this version"));
         }
-        let response = CALL.call(&self.shards, request, |request| self.clone().serve(request));
-        response.await.map_err(unavailable)?
+        let local = |request| self.clone().serve(request);
+        CALL.call_leader(&self.shards, request, REQUEST_TIMEOUT, local)
+            .await
+            .map_err(unavailable)?
     }
 
     async fn serve(self, request: Request) -> Result<Response, String> {
         if self.stop.is_cancelled() {
             return Err("the leader is stopping".to_owned());
         }
-        Ok(self.enqueue(request).await)
+        let response = self.enqueue(request).await;
+        if self.shards.rules_version() < model::fault::FAULT_RULES {
+            return Ok(response.map_err(RequestError::without_obstacle));
+        }
+        Ok(response)
     }
 
     async fn enqueue(&self, request: Request) -> Response {

@@ -7,7 +7,7 @@ use std::{
     sync::Arc,
 };
 
-use alerts::Dispatcher;
+use alerts::{Dispatcher, Obstacle, Reader};
 use kit::action::Target;
 use model::{HealthStatus, Resource, ResourceId, ResourceType, WallTime};
 use raft::Shards;
@@ -110,6 +110,7 @@ fn share(rows: impl IntoIterator<Item = Arc<Resource>>) -> Share {
 
 /// Returns the alerts that can trigger actions. Posted ones cannot: any reporter could then choose a target, and the
 /// alerts about actions are posted, too. Neither can those of a rule with a scope, whose labels may name any target.
+/// An owner's copy would trigger them twice.
 pub(crate) fn firing(
     dispatcher: &Dispatcher,
     settings: &pager::Settings,
@@ -120,19 +121,22 @@ pub(crate) fn firing(
     let own = dispatcher
         .alerts()
         .filter(|(_, alert)| alert.is_firing() && alert.origin != Dispatcher::POSTED)
-        .filter(|(_, alert)| alert.scope.is_all());
+        .filter(|(_, alert)| alert.scope.is_all() && !alert.is_copy());
     own.map(|(id, alert)| {
         let muted = mute_reasons
             .get(&id)
-            .map(|reason| format!("muted: {}", dispatcher.describe_mute(reason)));
+            .map(|reason| Obstacle::Muted(dispatcher.describe_mute(reason, Reader::UNRESTRICTED)));
+        let acknowledged = alert
+            .taken_by
+            .as_ref()
+            .map(|by| Obstacle::Other(format!("the alert is acknowledged by {by}")));
         let firing = Firing {
             labels: alert.labels.clone(),
             resource: alert.labels.get("resource_id").map(|id| ResourceId::from_natural(id)),
             is_outage: alert.is_outage(),
             is_stale: alert.expires.is_some() || stale_rules.contains(alert.origin.as_str()),
             incident: alert.incident,
-            muted: muted
-                .or_else(|| alert.taken_by.as_ref().map(|by| format!("acknowledged by {by}"))),
+            muted: muted.or(acknowledged),
         };
         (format!("{:020}/{id}", alert.fired.unwrap_or_default().time.0), firing)
     })

@@ -7,15 +7,16 @@ use std::time::Duration;
 use kit::action::{ActionError, Call, Plan, Step, StepOutput, truncated};
 use link::protocol::{ActionRequest, Request, Response};
 use model::Millis;
+use raft::{PeerCall, PeerCallError};
 use tokio::time::Instant;
 
 use crate::{
-    Hub, calls,
+    Hub,
     probe::explain,
     route::{RequestError, holder},
 };
 
-const CALL: &str = "agent-action";
+static CALL: PeerCall<(String, Box<ActionRequest>), StepResult> = PeerCall::json("agent-action");
 /// The time for the agent to report its own timeout.
 const TRANSIT_ALLOWANCE: Duration = Duration::from_secs(2);
 /// Maximum size of a plan's state and cooldown key, which are replicated.
@@ -47,12 +48,20 @@ impl Hub {
         }
         let _permit =
             self.permits.reserve_call(node).ok_or_else(|| not_sent(agent, RequestError::Busy))?;
-        calls::call(self, node, CALL, &routed, limit).await.unwrap_or_else(|| Err(lost(agent)))
+        match CALL.call(&self.shards, node, &routed, limit).await {
+            Ok(result) => result,
+            Err(PeerCallError::Unknown(_)) => Err(lost(agent)),
+            Err(PeerCallError::NotSent(_) | PeerCallError::Unsupported(_)) => {
+                Err(not_sent(agent, RequestError::Offline))
+            }
+        }
     }
 }
 
 pub(crate) fn register_call(hub: &Hub) {
-    calls::serve(hub, CALL, deliver);
+    CALL.register(&hub.shards, hub.clone(), |hub, routed, deadline| async move {
+        Ok(deliver(hub, routed, deadline).await)
+    });
 }
 
 async fn deliver(

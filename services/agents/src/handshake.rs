@@ -12,7 +12,7 @@ use std::{
 use link::protocol::{FromAgent, FromNode, Hello, Request, VERSION};
 use model::{NodeId, outcome::sanitize};
 use parking_lot::Mutex;
-use raft::NodeStanding;
+use raft::{NodeStanding, PeerCall};
 use tokio::{
     io::{AsyncRead, AsyncWrite},
     time::{Instant, sleep, timeout},
@@ -21,7 +21,7 @@ use tokio_util::sync::CancellationToken;
 use tracing::{debug, info};
 
 use crate::{
-    Hub, calls,
+    Hub,
     session::{End, Session, run},
 };
 
@@ -29,7 +29,7 @@ pub(crate) type Sender = link::Sender<FromNode>;
 pub(crate) type Receiver = link::Receiver<FromAgent>;
 
 pub(crate) const NO_QUORUM: &str = "this node cannot reach the rest of the cluster";
-const CHALLENGE_CALL: &str = "agent-challenge";
+static CHALLENGE_CALL: PeerCall<(String, u64), bool> = PeerCall::json("agent-challenge");
 /// The time for TLS and the agent's first message.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(15);
 /// The time for an old connection to prove that it is alive.
@@ -79,7 +79,8 @@ impl Drop for Pending<'_> {
 
 /// Returns the cluster's time and the addresses of its nodes.
 pub(crate) fn welcome(hub: &Hub) -> FromNode {
-    FromNode::Welcome { now: hub.shards.now(), servers: servers(hub) }
+    let rules = hub.shards.rules_version();
+    FromNode::Welcome { now: hub.shards.now(), servers: servers(hub), rules }
 }
 
 /// Returns the API addresses of the active nodes.
@@ -245,11 +246,13 @@ async fn challenge(hub: &Hub, node: NodeId, hello: &Hello) -> bool {
     // Without a permit, `resolve_duplicate` repeats the challenge later.
     let Some(_permit) = hub.permits.reserve_call(node) else { return false };
     let limit = CHALLENGE_TIMEOUT + Duration::from_secs(1);
-    calls::call(hub, node, CHALLENGE_CALL, &newcomer, limit).await.unwrap_or(false)
+    CHALLENGE_CALL.call(&hub.shards, node, &newcomer, limit).await.unwrap_or(false)
 }
 
 pub(crate) fn register_call(hub: &Hub) {
-    calls::serve(hub, CHALLENGE_CALL, |hub, newcomer, _| defend(hub, newcomer));
+    CHALLENGE_CALL.register(&hub.shards, hub.clone(), |hub, newcomer, _| async move {
+        Ok(defend(hub, newcomer).await)
+    });
 }
 
 /// Returns true if this node's session of an agent is alive and from another process, and otherwise ends it.

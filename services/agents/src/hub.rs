@@ -26,15 +26,15 @@ use tracing::{Instrument, debug};
 
 use crate::{
     Ingester, Registry, actions, assignments,
-    calls::{self, Permits},
     directory::{Connection, Directory, Presence},
     handshake::{self, PendingHandshakes},
     liveness::{AgentCheck, LivenessProbe},
     metrics::Metrics,
     peers::{self, Journal},
+    permits::Permits,
     probe::{self, RemoteProbe},
     registry::defaults::{self, ReadDefaults},
-    route, scrapes,
+    relay, route, scrapes,
     session::{End, Session},
 };
 
@@ -97,7 +97,7 @@ impl Hub {
             journal: Journal::new(),
             directory: Mutex::new(Directory::new(Instant::now())),
         }));
-        calls::register_relay(&hub);
+        relay::register_call(&hub);
         peers::register_call(&hub);
         route::register_call(&hub);
         actions::register_call(&hub);
@@ -202,7 +202,7 @@ impl Hub {
     async fn sweep(self) {
         let (mut followers, mut followed) = (JoinSet::new(), Vec::new());
         let mut verified = None;
-        let mut announced = Vec::new();
+        let mut announced = (Vec::new(), 0);
         loop {
             // Older nodes do not know the call, and cannot have agents.
             if self.shards.rules_version() >= AGENT_RULES {
@@ -231,14 +231,15 @@ impl Hub {
         }
     }
 
-    /// Sends the nodes' addresses to the connected agents if they have changed, as when a single node has grown.
-    fn announce_servers(&self, announced: &mut Vec<String>) {
-        let servers = handshake::servers(self);
-        if servers == *announced {
+    /// Sends the nodes' addresses and the rules version to the connected agents if either has changed, as when a single
+    /// node has grown or the last node is upgraded.
+    fn announce_servers(&self, announced: &mut (Vec<String>, u32)) {
+        let current = (handshake::servers(self), self.shards.rules_version());
+        if current == *announced {
             return;
         }
-        debug!(servers = servers.len(), "announcing the nodes' addresses to the agents");
-        *announced = servers;
+        debug!(servers = current.0.len(), "announcing the nodes' addresses to the agents");
+        *announced = current;
         for session in self.all_sessions() {
             let welcome = handshake::welcome(self);
             self.spawn(async move { session.send(welcome).await });

@@ -2,7 +2,6 @@
 
 mod actions;
 mod assignments;
-mod calls;
 mod directory;
 mod findings;
 mod handshake;
@@ -12,8 +11,10 @@ mod liveness;
 mod metrics;
 mod mirror;
 mod peers;
+mod permits;
 mod probe;
 mod registry;
+mod relay;
 mod route;
 mod sanitize;
 mod scrapes;

@@ -9,15 +9,16 @@ use std::{
 };
 
 use model::NodeId;
+use raft::PeerCall;
 use serde::{Deserialize, Serialize};
 use tokio::{
     sync::watch,
     time::{Instant, sleep, timeout},
 };
 
-use crate::{Hub, calls, directory::Presence};
+use crate::{Hub, directory::Presence};
 
-const CALL: &str = "agent-connections";
+static CALL: PeerCall<Option<Cursor>, Page> = PeerCall::json("agent-connections");
 /// The longest wait for a change.
 const POLL_WAIT: Duration = Duration::from_secs(2);
 /// A node that does not respond within this time has lost its agents.
@@ -79,10 +80,10 @@ impl Journal {
 }
 
 pub(crate) fn register_call(hub: &Hub) {
-    calls::serve(hub, CALL, |hub, after: Option<Cursor>, _| async move {
+    CALL.register(&hub.shards, hub.clone(), |hub, after, _| async move {
         let mut journal = hub.journal.0.subscribe();
         let _ = timeout(POLL_WAIT, journal.wait_for(|(cursor, _)| Some(*cursor) != after)).await;
-        after.and_then(|after| hub.journal.after(after)).unwrap_or_else(|| complete_page(&hub))
+        Ok(after.and_then(|after| hub.journal.after(after)).unwrap_or_else(|| complete_page(&hub)))
     });
 }
 
@@ -104,7 +105,7 @@ pub(crate) async fn follow(hub: Hub, node: NodeId) {
     // The directory may still have the connections from before a restart of this task.
     let mut is_lost = false;
     loop {
-        if let Some(page) = calls::call::<Page>(&hub, node, CALL, &cursor, POLL_TIMEOUT).await {
+        if let Ok(page) = CALL.call(&hub.shards, node, &cursor, POLL_TIMEOUT).await {
             cursor = Some(page.cursor);
             is_lost = false;
             apply(&hub, node, page);

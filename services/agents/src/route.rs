@@ -4,15 +4,16 @@ use std::time::Duration;
 
 use link::protocol::{Request, Response};
 use model::{Generation, NodeId, ResourceId};
+use raft::PeerCall;
 use serde::{Deserialize, Serialize};
 use tokio::{
     sync::OwnedSemaphorePermit,
     time::{Instant, timeout_at},
 };
 
-use crate::{Hub, calls};
+use crate::Hub;
 
-const CALL: &str = "agent-request";
+static CALL: PeerCall<Routed, Result<Response, RequestError>> = PeerCall::json("agent-request");
 /// The time that a request waits for the agent's node to apply and send the current declaration.
 const ASSIGNMENT_TIMEOUT: Duration = Duration::from_millis(500);
 
@@ -70,12 +71,14 @@ pub(crate) async fn request(
         return deliver(hub.clone(), routed, deadline).await;
     }
     let _permit = hub.permits.reserve_call(node).ok_or(RequestError::Busy)?;
-    let response = calls::call(hub, node, CALL, &routed, deadline - Instant::now()).await;
+    let response = CALL.call(&hub.shards, node, &routed, deadline - Instant::now()).await;
     response.unwrap_or(Err(RequestError::Timeout))
 }
 
 pub(crate) fn register_call(hub: &Hub) {
-    calls::serve(hub, CALL, deliver);
+    CALL.register(&hub.shards, hub.clone(), |hub, routed, deadline| async move {
+        Ok(deliver(hub, routed, deadline).await)
+    });
 }
 
 async fn deliver(hub: Hub, routed: Routed, deadline: Instant) -> Result<Response, RequestError> {

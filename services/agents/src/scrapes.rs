@@ -8,19 +8,20 @@ use std::time::Duration;
 use endpoint::scrape::{Page, PageRequest};
 use history::AgentScrapes;
 use link::protocol::{FromNode, Request, Response};
+use raft::PeerCall;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tokio::time::{Instant, sleep};
 use tracing::debug;
 
 use crate::{
-    Hub, calls,
+    Hub,
     probe::explain,
     route::{RequestError, holder},
     session::Session,
 };
 
-const CALL: &str = "agent-scrape";
+static CALL: PeerCall<Routed, Result<Response, RequestError>> = PeerCall::json("agent-scrape");
 /// First rules version whose nodes can decode an agent's scrapes.
 const SCRAPE_RULES: u32 = 8;
 /// An upgrade takes minutes.
@@ -102,11 +103,13 @@ async fn send(hub: &Hub, routed: Routed) -> Result<Response, RequestError> {
         return deliver(hub.clone(), routed, Instant::now() + limit).await;
     }
     let _permit = hub.permits.reserve_call(node).ok_or(RequestError::Busy)?;
-    calls::call(hub, node, CALL, &routed, limit).await.unwrap_or(Err(RequestError::Timeout))
+    CALL.call(&hub.shards, node, &routed, limit).await.unwrap_or(Err(RequestError::Timeout))
 }
 
 pub(crate) fn register_call(hub: &Hub) {
-    calls::serve(hub, CALL, deliver);
+    CALL.register(&hub.shards, hub.clone(), |hub, routed, deadline| async move {
+        Ok(deliver(hub, routed, deadline).await)
+    });
 }
 
 async fn deliver(hub: Hub, routed: Routed, deadline: Instant) -> Result<Response, RequestError> {

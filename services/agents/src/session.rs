@@ -135,9 +135,14 @@ impl Session {
 
     pub(crate) async fn request(
         &self,
-        request: Request,
+        mut request: Request,
         deadline: Instant,
     ) -> Result<Response, RequestError> {
+        if let Request::Inherit(_, rows) = &mut request {
+            for row in rows {
+                *row = std::sync::Arc::new(row.for_rules(self.hello.rules));
+            }
+        }
         let (number, (respond, response)) =
             (self.next_number.fetch_add(1, Relaxed), oneshot::channel());
         let _in_flight = {

@@ -18,8 +18,6 @@ use tokio::{sync::Mutex, time::Instant};
 
 use crate::{Settings, Shared};
 
-/// The name of the alert for a failing store.
-pub const STORE_ALERT: &str = "BellwetherExternalHistoryFailing";
 /// Senders retry with backoff, and recording rules refill their series: two scrapes, plus one as a margin.
 const MAX_RECOVERY: Millis = Millis::from_secs(180);
 /// Half of the interval at which the cluster's own alerts are raised.

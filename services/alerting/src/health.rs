@@ -1,8 +1,9 @@
 //! Built-in health alerts, which need no rule. A resource has at most two: an outage alert for its owner, and an
-//! "unchecked" alert for the monitor's operators.
+//! "unchecked" alert for the monitor's operators, of which its owner gets a copy.
 //!
 //! Invariant: neither is resolved until the resource is healthy or removed.
 
+mod blindness;
 mod causes;
 mod redaction;
 mod representatives;
@@ -16,18 +17,23 @@ use std::{
     sync::Arc,
 };
 
-use alerts::{Alert, DesiredAlert, Dispatcher, Fingerprint, Level, Now, Outage, resource_subject};
-use causes::{CAUSED_BY, Causes, DependencyEffect};
+use alerts::{
+    Alert, DesiredAlert, Dispatcher, Fingerprint, Level, Now, Outage, OwnProblem, Suppression,
+    resource_subject,
+};
+use blindness::Blindness;
+use causes::{Causes, DependencyEffect};
 use model::{
-    HealthStatus, Millis, Miss, Owner, Resource, ResourceId, ResourceSpec, ResourceType, ShardId,
-    ShardTime,
+    HealthStatus, Millis, Miss, Owner, Resource, ResourceId, ResourceSpec, ResourceType, Sequence,
+    ShardId, ShardTime,
     agent::{agent_id, host_id},
 };
 pub(crate) use redaction::prepare_for_receiver;
 use representatives::{RecipientCache, Selection};
 
-use crate::{STORE_ALERT, Settings, display::PROFILE_SOURCE};
+use crate::{Settings, display::PROFILE_SOURCE};
 
+const STORE_ALERT: &str = OwnProblem::ExternalHistoryFailing.name();
 const MINUTE: Millis = Millis::from_secs(60);
 /// Minimum pending time of a resource with a parent, in case the parent is the cause and its failure is detected later.
 const MIN_PARENT_WAIT: Millis = Millis::from_secs(15);
@@ -63,6 +69,8 @@ pub(crate) struct ResourceView<'a> {
 struct Input {
     spec: Arc<ResourceSpec>,
     state: (HealthStatus, String, DependencyEffect, bool),
+    /// The number of the resource's last event, since a change of its faults has one, and whether they are tracked.
+    sequence: (Sequence, bool),
 }
 
 /// Raises and resolves the health alerts of resources under one configuration.
@@ -71,6 +79,10 @@ pub(crate) struct HealthAlerts {
     /// Keyed by resource and by a flag that is true for the outage alert.
     cache: BTreeMap<(ResourceId, bool), (Input, Fingerprint)>,
     recipients: RecipientCache,
+    blindness: Blindness,
+    /// True while a node of version 0.4.0 may become leader. It would mute the owners' copies, which would then page
+    /// again under the next leader.
+    pub(crate) omits_copies: bool,
 }
 
 impl HealthAlerts {
@@ -100,13 +112,16 @@ impl HealthAlerts {
                 let key = (row.id().clone(), outage_level(row).is_some());
                 let mut effect = causes.take(row);
                 if is_reported_by_store(row, dispatcher) {
-                    effect.suppression = Some(format!("{STORE_ALERT} reports its cause"));
+                    effect.suppression =
+                        Some(Suppression::Other(format!("{STORE_ALERT} reports its cause")));
                 }
                 let state =
                     (row.status(), row.state.health.reason(), effect, resources.is_upgraded);
+                let sequence = (row.state.sequence, row.state.health.tracks_faults());
                 let unchanged = cached.remove(&key).filter(|(input, id)| {
                     Arc::ptr_eq(&input.spec, &row.spec)
                         && input.state == state
+                        && input.sequence == sequence
                         && dispatcher.alert(*id).is_some_and(Alert::is_steady)
                 });
                 let id = unchanged.map(|(_, id)| id).or_else(|| {
@@ -117,8 +132,8 @@ impl HealthAlerts {
                     )
                 });
                 wanted.extend(id);
-                self.cache
-                    .extend(id.map(|id| (key, (Input { spec: Arc::clone(&row.spec), state }, id))));
+                let input = Input { spec: Arc::clone(&row.spec), state, sequence };
+                self.cache.extend(id.map(|id| (key, (input, id))));
             }
             let others = dispatcher
                 .entries_of(&origin)
@@ -134,9 +149,12 @@ impl HealthAlerts {
             let summary = format!(
                 "{unnamed} more resources cannot be checked; see `bellwether get --status UNKNOWN`"
             );
-            let many = (unnamed > 0)
-                .then(|| settings.self_alert("BellwetherManyUnknown", "unknown", &[], summary));
+            let many =
+                (unnamed > 0).then(|| settings.self_alert(OwnProblem::ManyUnknown, &[], summary));
             dispatcher.raise("health", many.into_iter().collect(), Millis(0), now);
+            if !self.omits_copies {
+                self.blindness.raise(dispatcher, resources, settings, now);
+            }
         }
     }
 }
@@ -164,9 +182,7 @@ fn outage_level(row: &Resource) -> Option<Level> {
     match row.status() {
         HealthStatus::Critical => Some(Level::CRITICAL),
         HealthStatus::Warning => Some(Level::WARNING),
-        HealthStatus::Unknown
-            if row.spec.check.ttl().is_some() && row.state.health.is_overdue() =>
-        {
+        HealthStatus::Unknown if row.spec.check.ttl().is_some() && row.is_overdue() => {
             Some(Level::CRITICAL)
         }
         HealthStatus::Unknown | HealthStatus::Maintenance | HealthStatus::Healthy => None,
@@ -334,8 +350,9 @@ fn reporters(row: &Resource, resources: &ResourceView<'_>) -> Vec<ResourceId> {
 
 /// Returns true if the latest check ran and does not count towards CRITICAL.
 fn has_passed(row: &Resource) -> bool {
-    let result = row.state.health.last_result();
-    row.state.missed.is_none() && result.is_some_and(|result| !result.starts_with("critical"))
+    let health = &row.state.health;
+    row.state.missed.is_none()
+        && (health.has_passed() || health.last_failure() == Some(model::Severity::Warning))
 }
 
 fn desired_alert(
@@ -371,7 +388,9 @@ fn desired_alert(
         },
         subject: Some(resource_subject(row.id().as_str(), level.is_some())),
         outage: level.map(|level| Outage { level, since: row.state.health_since }),
+        faults: level.and_then(|_| text::faults(row, resources.is_upgraded, settings)),
         impact: effect.impact.clone(),
+        related: Some(text::related(row, effect)),
         cause_receivers: effect.cause_receivers.clone(),
         ..DesiredAlert::default()
     }
@@ -399,20 +418,21 @@ fn continue_or_resolve(
     let unhealthy = row.as_ref().filter(|row| !has_recovered(row));
     let Some(row) = unhealthy.filter(|row| alert.is_firing() || stays_pending(alert, row, now))
     else {
-        let annotations = text::resolved_annotations(alert, row.is_none(), now.wall);
-        return dispatcher.resolve(id, annotations, row.is_none(), now);
+        let (annotations, is_removed) = text::ending(alert, row.as_deref(), now.wall);
+        return dispatcher.resolve(id, annotations, is_removed, now);
     };
     if !alert.is_firing() && row.state.suppressed_by.is_none() {
         // Its grace period, if any, continues as well.
         return;
     }
     let suppression = match &row.state.suppressed_by {
-        _ if row.status() == HealthStatus::Maintenance => Some(alerts::IN_MAINTENANCE.to_owned()),
+        _ if row.status() == HealthStatus::Maintenance => Some(Suppression::Maintenance),
         Some(_) if alert.is_outage() && alert.is_representative() => None,
-        Some((cause, _)) => Some(format!("{CAUSED_BY}{cause}")),
+        Some((cause, _)) => Some(Suppression::CausedBy(cause.to_string())),
         None if alert.is_outage() => None,
         None => {
-            Some("checks have resumed; the alert resolves when the resource is healthy".to_owned())
+            let text = "checks have resumed; the alert resolves when the resource is healthy";
+            Some(Suppression::Other(text.to_owned()))
         }
     };
     dispatcher.set_suppression(id, suppression, row.state.suppressed_by.is_some());

@@ -138,10 +138,8 @@ impl Pager {
         self.read_local_as(scope, move |reader| {
             let live = reader.dispatcher.incidents();
             ids.retain(|id| live.get(id).is_some_and(|one| one.is_within(reader.scope)));
-            let mut delays =
-                reader.dispatcher.delays(&ids, reader.config, reader.shared.shards.now());
-            delays.values_mut().for_each(|text| reader.redact_status(text));
-            Ok(delays)
+            let now = reader.shared.shards.now();
+            Ok(reader.render(|view| reader.dispatcher.delays(&ids, reader.config, view, now)))
         })
         .await
     }
@@ -159,10 +157,8 @@ impl Pager {
     ) -> Result<(Vec<Explanation>, Option<String>), AlertingError> {
         self.read_local_as(scope, move |reader| {
             let now = reader.shared.shards.now();
-            let mut all = reader.dispatcher.explain_within(reader.scope, &id, reader.config, now);
-            for reason in all.iter_mut().flat_map(|one| &mut one.reasons) {
-                reader.redact_status(reason);
-            }
+            let all = reader
+                .render(|view| reader.dispatcher.explain_within(view, &id, reader.config, now));
             Ok((all, ResourceId::new(&id).ok().and_then(|id| reader.outside_cause(&id))))
         })
         .await

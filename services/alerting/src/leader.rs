@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use alerts::{Changes, Dispatcher, LeaderRequest, Notification, Now, Outcome, Receipt};
+use alerts::{Changes, LeaderRequest, Notification, Now, Outcome, Receipt};
 use parking_lot::Mutex;
 use raft::{KvChange, Leadership};
 use tokio::{
@@ -13,9 +13,7 @@ use tokio_util::sync::CancellationToken;
 use tracing::{Instrument, debug, warn};
 
 use crate::{
-    Evaluations, Settings, Shared, UPGRADED_RULES_VERSION, external_store, finished, forward,
-    health::{HealthAlerts, ResourceView},
-    heartbeat,
+    Evaluations, Settings, Shared, external_store, finished, forward, heartbeat,
     incidents::{archive, selectors},
     last_delivery,
     leader_state::{LeaderState, store},
@@ -24,6 +22,7 @@ use crate::{
     rules, self_alerts,
     send::send,
     senders::Lease,
+    steps::{self, HealthPass},
     unwind_on_panic, uptime,
 };
 
@@ -61,20 +60,17 @@ pub(crate) async fn lead(shared: Arc<Shared>, leadership: Leadership, ended: Can
     tokio::task::block_in_place(|| shared.refresh());
     let mut settings = shared.settings.subscribe();
     let current = Arc::clone(&settings.borrow_and_update());
-    let (mut dispatcher, undecodable) = Dispatcher::load_for_cluster(
+    let (dispatcher, undecodable) = steps::take_over(
+        &shared.shards,
         &records::of_dispatcher(&shared.shards),
-        &current.dispatch,
+        &current,
+        term,
+        uuid::Uuid::new_v4().simple().to_string(),
         Now { time, wall: shared.shards.now() },
-        shared.shards.rules_version() < UPGRADED_RULES_VERSION,
     );
     for key in undecodable {
         store::report_undecodable(&key);
     }
-    dispatcher.take_over(
-        term.0,
-        uuid::Uuid::new_v4().simple().to_string(),
-        Now { time, wall: shared.shards.now() },
-    );
     *shared.evaluations.lock() = Some(Evaluations::stored(&shared));
     let leader = Arc::new(LeaderState {
         shared,
@@ -159,6 +155,7 @@ impl LeaderState {
         });
         let (mut tasks, both) = (JoinSet::new(), || (Arc::clone(self), Arc::clone(settings)));
         tasks.spawn(self_alerts::run(both()).in_current_span());
+        tasks.spawn(crate::not_in_force::run(both()).in_current_span());
         tasks.spawn(uptime::watch_budgets(both()).in_current_span());
         tasks.spawn(heartbeat::run(both()).in_current_span());
         tasks.spawn(archive::delete_expired(Arc::clone(self)).in_current_span());
@@ -197,7 +194,7 @@ impl LeaderState {
         let current_version = || records::dispatcher_version(shards).max(REQUESTS.version(shards));
         let mut version = None;
         let mut next = Instant::now();
-        let (mut applied, mut health) = (shards.meta_applied(), HealthAlerts::default());
+        let (mut applied, mut health) = (shards.meta_applied(), HealthPass::default());
         let mut obsolete = last_delivery::obsolete(shards, settings);
         let mut was_quick = false;
         let mut selectors = selectors::Watcher::default();
@@ -252,7 +249,7 @@ impl LeaderState {
     fn decide(
         &self,
         settings: &Settings,
-        health: &mut HealthAlerts,
+        health: &mut HealthPass,
         receipts: &[Receipt],
         is_new: bool,
         next: &mut Instant,
@@ -281,25 +278,15 @@ impl LeaderState {
         }
         if is_due {
             let caught_up = self.caught_up.lock().clone();
-            let resources = ResourceView {
-                unhealthy: caught_up
-                    .iter()
-                    .map(|shard| (*shard, shards.local_unhealthy(*shard)))
-                    .collect(),
-                is_complete: caught_up.len() == shards.shard_count() as usize,
-                lookup: &|id| shards.local_resource(id),
-                is_upgraded: shards.rules_version() >= UPGRADED_RULES_VERSION,
-                recovered_at: shards.meta_recovered_at(),
-            };
-            dispatcher.set_mixed_versions(!resources.is_upgraded);
-            dispatcher.mutes_for_all = shards.rules_version() < raft::CONFIG_RULES;
-            health.raise(&mut dispatcher, &resources, settings, now);
-            dispatcher.confirm_time(shards.confirmed_now().unwrap_or_default());
-            dispatcher.advance(&settings.dispatch, now);
+            health.run(&mut dispatcher, shards, &caught_up, settings, now);
             self.shared.counts.update_gauges(&dispatcher);
             // Limits this loop to a fifth of one CPU when there are very many alerts.
             *next = Instant::now() + TICK.max(began.elapsed() * 4);
         }
-        (dispatcher.due_notifications(&settings.dispatch, self.now()), dispatcher.take_changes())
+        let notifications = dispatcher.due_notifications(&settings.dispatch, self.now());
+        dispatcher.record_mentions(&|id| {
+            Some(self.shared.shards.local_resource(&id.parse().ok()?)?.spec.labels.clone())
+        });
+        (notifications, dispatcher.take_changes())
     }
 }

@@ -17,8 +17,9 @@ mod leader;
 mod leader_state;
 mod metrics;
 mod node_problems;
+mod not_in_force;
 mod on_call;
-mod peers;
+mod owner;
 mod preview;
 mod query;
 mod records;
@@ -29,6 +30,7 @@ mod self_alerts;
 mod send;
 mod senders;
 mod settings;
+pub mod steps;
 mod stored_rules;
 mod test_message;
 mod unstored;
@@ -37,14 +39,15 @@ mod uptime;
 use std::{collections::BTreeSet, io, panic::resume_unwind, sync::Arc, time::Duration};
 
 use alerts::Dispatcher;
-pub use external_store::STORE_ALERT;
 pub use health::unconfirmed::CheckResult;
 use history::History;
 pub use incidents::{CheckedRequest, IncidentError};
 pub use layers::SettingsSource;
 use model::{Revision, ShardId, WallTime};
 pub use node_problems::NodeProblem;
+pub use not_in_force::{NotInForce, NotInForceKind, NotInForceList};
 pub use on_call::{NewOverride, Override, ScheduleError};
+pub use owner::Owned;
 use parking_lot::Mutex;
 pub use preview::Draft;
 pub use query::AlertingError;
@@ -108,6 +111,7 @@ struct Shared {
     /// Limits the number of messages in flight for other nodes.
     peer_sends: Semaphore,
     problems: node_problems::Sources,
+    not_in_force: not_in_force::Sources,
     counts: metrics::Counts,
     /// Time after its end for which an incident is retained.
     incident_retention: watch::Sender<Option<Duration>>,
@@ -149,10 +153,12 @@ impl Pager {
             senders: senders::Senders::default(),
             peer_sends: Semaphore::new(senders::MAX_PEER_SENDS as usize),
             problems: node_problems::Sources::default(),
+            not_in_force: not_in_force::Sources::default(),
             counts: metrics::Counts::default(),
             incident_retention: watch::Sender::default(),
         });
         node_problems::register(&shared);
+        not_in_force::register(&shared);
         senders::register(&shared);
         unstored::register(&shared);
         let leading = shared.spawn_tasks();

@@ -8,17 +8,17 @@ use std::{
     time::Duration,
 };
 
-use alerts::DesiredAlert;
+use alerts::{DesiredAlert, OwnProblem};
 use futures_util::future::join_all;
 use model::NodeId;
 use parking_lot::RwLock;
-use raft::NodeStanding;
+use raft::{NodeStanding, PeerCall};
 use serde::{Deserialize, Serialize};
 use tracing::debug;
 
 use crate::{Pager, Settings, Shared};
 
-const CALL: &str = "node-problems";
+static CALL: PeerCall<(), Vec<NodeProblem>> = PeerCall::json_response("node-problems");
 const CALL_TIMEOUT: Duration = Duration::from_secs(3);
 /// Maximum number of subjects that a node reports for one problem.
 const MAX_SUBJECTS: usize = 1_000;
@@ -29,8 +29,8 @@ const MAX_NAMED_SUBJECTS: usize = 20;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct NodeProblem {
-    /// Name of the alert.
-    pub alert: String,
+    /// See [`OwnProblem::name`]. It is text, because a newer node may report a problem that this one does not know.
+    alert: String,
     /// Labels that identify the alert.
     pub labels: BTreeMap<String, String>,
     /// Start of the alert's summary.
@@ -67,23 +67,19 @@ impl Pager {
         self.watch_problems(move || {
             let Some((found, shared)) = shortage().zip(shared.upgrade()) else { return Vec::new() };
             let name = shared.node_name();
-            vec![NodeProblem {
-                alert: "BellwetherMemoryShort".to_owned(),
-                summary: format!(
-                    "the node {name} is short of memory and rejects queries: {found}; raise node.memory_limit"
-                ),
-                labels: [("node".to_owned(), name)].into(),
-                subjects: Vec::new(),
-            }]
+            let summary = format!(
+                "the node {name} is short of memory and rejects queries: {found}; raise node.memory_limit"
+            );
+            vec![NodeProblem::new(OwnProblem::MemoryShort, summary).with_label("node", &name)]
         });
     }
 }
 
 /// Serves this node's problems to the leader.
 pub(crate) fn register(shared: &Arc<Shared>) {
-    shared.shards.register_call(CALL, Arc::downgrade(shared), |shared, _, _| async move {
+    CALL.register(&shared.shards, Arc::downgrade(shared), |shared, (), _| async move {
         let shared = shared.upgrade().ok_or("this node is stopping")?;
-        serde_json::to_vec(&shared.problems.find()).map_err(|error| error.to_string())
+        Ok(shared.problems.find())
     });
 }
 
@@ -100,11 +96,9 @@ async fn fetch(shared: &Shared, node: NodeId) -> Vec<NodeProblem> {
     if node == shared.shards.node_id() {
         return shared.problems.find();
     }
-    let call = shared.shards.call_node(node, CALL, Vec::new(), (CALL_TIMEOUT, CALL_TIMEOUT));
-    let decode = |body: Vec<u8>| serde_json::from_slice(&body).map_err(|error| error.to_string());
-    call.await.and_then(decode).unwrap_or_else(|reason| {
+    CALL.call(&shared.shards, node, &(), CALL_TIMEOUT).await.unwrap_or_else(|reason| {
         // It runs an older version, or `BellwetherNodeDown` reports it.
-        debug!(%node, reason, "the problems of a node are unknown");
+        debug!(%node, %reason, "the problems of a node are unknown");
         Vec::new()
     })
 }
@@ -126,9 +120,32 @@ fn merge(problems: impl Iterator<Item = NodeProblem>) -> Vec<NodeProblem> {
 }
 
 impl NodeProblem {
+    /// Creates a problem without labels and subjects.
+    #[must_use]
+    pub fn new(problem: OwnProblem, summary: impl Into<String>) -> Self {
+        Self { alert: problem.name().to_owned(), summary: summary.into(), ..Self::default() }
+    }
+
+    /// Adds a label.
+    #[must_use]
+    pub fn with_label(mut self, name: &str, value: &str) -> Self {
+        self.labels.insert(name.to_owned(), value.to_owned());
+        self
+    }
+
+    /// Adds subjects.
+    #[must_use]
+    pub fn with_subjects(mut self, subjects: impl IntoIterator<Item = String>) -> Self {
+        self.subjects.extend(subjects);
+        self
+    }
+
     fn to_alert(&self, settings: &Settings) -> DesiredAlert {
         let labels: Vec<_> = self.labels.iter().map(|(name, value)| (&**name, &**value)).collect();
-        settings.self_alert(&self.alert, "warning", &labels, self.full_summary())
+        match OwnProblem::named(&self.alert) {
+            Some(problem) => settings.self_alert(problem, &labels, self.full_summary()),
+            None => settings.named_self_alert(&self.alert, "warning", &labels, self.full_summary()),
+        }
     }
 
     fn full_summary(&self) -> String {
@@ -163,6 +180,16 @@ mod tests {
         let merged = merge(reported.into_iter());
         let summaries: Vec<_> = merged.iter().map(NodeProblem::full_summary).collect();
         assert_eq!(summaries, ["eu: 0000, 0001, 0002", "us"]);
+    }
+
+    #[test]
+    fn problems_of_older_and_newer_nodes_keep_their_names() {
+        let sent = r#"[{"alert":"BellwetherClockSkew","labels":{"node":"n2"},"summary":"late","subjects":[]}]"#;
+        let known = NodeProblem::new(OwnProblem::ClockSkew, "late").with_label("node", "n2");
+        assert_eq!(serde_json::to_string(&[known]).unwrap(), sent);
+        let unknown = problem("eu", 0..0).to_alert(&Settings::default());
+        assert_eq!(unknown.labels["alertname"], "Unreachable");
+        assert_eq!(unknown.labels["severity"], "warning");
     }
 
     #[test]

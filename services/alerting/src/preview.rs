@@ -2,7 +2,7 @@
 //!
 //! Invariant: a preview stores and sends nothing, so it also works without a quorum.
 
-use alerts::{HEALTH_ALERT_NAME, IN_MAINTENANCE, Labels, NAME, Preview, Previewer, Scope};
+use alerts::{HEALTH_ALERT_NAME, Labels, NAME, Preview, Previewer, Scope, Suppression};
 use model::{HealthStatus, ResourceSpec, WallTime};
 use raft::{MaintenanceView, Shards};
 
@@ -60,7 +60,7 @@ impl Pager {
                         covers(window, &spec, &shards, &scope)
                             && is_active(window, at.unwrap_or(now))
                     });
-                    let suppression = is_planned.then(|| IN_MAINTENANCE.to_owned());
+                    let suppression = is_planned.then_some(Suppression::Maintenance);
                     previewer.preview(settings.health_labels(&spec, status), at, suppression)
                 }
             });

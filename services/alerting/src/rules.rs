@@ -6,6 +6,7 @@
 mod group;
 mod logs;
 mod rejected;
+mod silent_groups;
 
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use alerts::DesiredAlert;
+use alerts::{DesiredAlert, OwnProblem};
 use futures_util::future::join_all;
 use model::{Millis, ShardId};
 use raft::{NodeStanding, SinkState};
@@ -33,8 +33,7 @@ pub(crate) async fn run((leader, settings): (Arc<LeaderState>, Arc<Settings>)) {
             "{leaderless} shards have no leader, and their resources are not checked; see `bellwether cluster status`"
         );
         let mut desired_alert = Vec::from_iter(
-            (leaderless > 0)
-                .then(|| settings.self_alert("BellwetherShardsDown", "critical", &[], summary)),
+            (leaderless > 0).then(|| settings.self_alert(OwnProblem::ShardsDown, &[], summary)),
         );
         let (nodes, problems) = tokio::join!(
             node_alerts(&leader, &settings),
@@ -52,12 +51,7 @@ pub(crate) async fn run((leader, settings): (Arc<LeaderState>, Arc<Settings>)) {
                     alerts::MAX_ALERTS
                 );
                 tracing::error!("{summary}");
-                desired_alert.push(settings.self_alert(
-                    "BellwetherTooManyAlerts",
-                    "critical",
-                    &[],
-                    summary,
-                ));
+                desired_alert.push(settings.self_alert(OwnProblem::TooManyAlerts, &[], summary));
             }
             dispatcher.raise(
                 alerts::Dispatcher::SELF_ALERTS,
@@ -72,16 +66,15 @@ pub(crate) async fn run((leader, settings): (Arc<LeaderState>, Arc<Settings>)) {
 
 async fn node_alerts(leader: &LeaderState, settings: &Settings) -> Vec<DesiredAlert> {
     let shards = &leader.shared.shards;
-    let ((survey, sinks), mut desired_alert) =
-        (tokio::join!(shards.survey(), shards.survey_sinks()), Vec::new());
+    let (survey, sinks) = tokio::join!(shards.survey(), shards.survey_sinks());
+    let mut desired_alert = Vec::new();
     for (id, record) in
         shards.nodes().iter().filter(|(_, record)| record.standing != NodeStanding::Removed)
     {
         let name = &*record.facts.name;
         if let Some(reason) = survey.unreachable.get(id) {
             let summary = format!("the Bellwether node {name} does not respond");
-            let mut alert =
-                settings.self_alert("BellwetherNodeDown", "warning", &[("node", name)], summary);
+            let mut alert = settings.self_alert(OwnProblem::NodeDown, &[("node", name)], summary);
             alert.annotations.insert("description".to_owned(), reason.clone());
             desired_alert.push(alert);
         }
@@ -89,8 +82,7 @@ async fn node_alerts(leader: &LeaderState, settings: &Settings) -> Vec<DesiredAl
         let disk = survey.reports.get(id).and_then(|report| report.disk.as_ref());
         if disk.is_some_and(|disk| disk.full) && *id != shards.node_id() {
             desired_alert.push(settings.self_alert(
-                "BellwetherDiskFull",
-                "critical",
+                OwnProblem::DiskFull,
                 &[("node", name)],
                 format!("the disk of the node {name} is full"),
             ));
@@ -103,8 +95,7 @@ async fn node_alerts(leader: &LeaderState, settings: &Settings) -> Vec<DesiredAl
             sink.last_error.as_deref().unwrap_or_default()
         );
         desired_alert.push(settings.self_alert(
-            "BellwetherSinkFailing",
-            "warning",
+            OwnProblem::SinkFailing,
             &[("sink", &sink.name)],
             summary,
         ));
@@ -117,8 +108,7 @@ fn alerting_failures(leader: &LeaderState, settings: &Settings) -> Vec<DesiredAl
     failing.extend(leader.shared.counts.failing.lock().clone());
     let channels = failing.iter().map(|(channel, reason)| {
         let alert = settings.self_alert(
-            "BellwetherReceiverFailing",
-            "critical",
+            OwnProblem::ReceiverFailing,
             &[("channel", channel)],
             format!("notifications do not reach {channel}: {reason}"),
         );
@@ -135,8 +125,7 @@ fn alerting_failures(leader: &LeaderState, settings: &Settings) -> Vec<DesiredAl
         let (rule, reason) =
             group.rules.iter().find_map(|rule| Some((rule, errors.get(&rule.origin)?)))?;
         let alert = settings.self_alert(
-            "BellwetherRuleFailing",
-            "warning",
+            OwnProblem::RuleFailing,
             &[("rule_group", &group.name)],
             format!("the rule {} fails: {reason}", rule.name),
         );

@@ -8,8 +8,8 @@ use tracing::{debug, error, info, warn};
 
 use crate::{
     Settings, Shared,
-    health::prepare_for_receiver,
     senders::{Lease, Message, deliver},
+    steps,
 };
 
 /// `lease` is `None` for an unstored alert, which no other node sends.
@@ -70,14 +70,8 @@ pub(crate) async fn attempt(
     mut notification: Notification,
     lease: Option<Lease>,
 ) -> Outcome {
-    let Some(integration) = settings.integrations.get(&notification.receipt.channel) else {
+    let Some(channel) = steps::prepare(&mut notification, &shared.shards, settings) else {
         return Outcome::NotSent("the integration is no longer configured".to_owned(), None);
     };
-    for (_, alert) in &mut notification.alerts {
-        prepare_for_receiver(alert, &integration.channel.scope, &|id| {
-            shared.shards.local_resource(id)
-        });
-    }
-    deliver(shared, settings, &Message::notification(&integration.channel, notification), lease)
-        .await
+    deliver(shared, settings, &Message::notification(channel, notification), lease).await
 }

@@ -17,6 +17,7 @@ pub(crate) use message::Message;
 use model::NodeId;
 use parking_lot::Mutex;
 pub(crate) use peer::{MAX_PEER_SENDS, register};
+use receivers::Delivery;
 use tracing::debug;
 
 use crate::{Settings, Shared};
@@ -52,7 +53,7 @@ pub(crate) async fn deliver(
         }
         match message.clone().prepare(shared, Arc::clone(settings)).await {
             Ok(ready) => Ok(ready.send(deadline(shared, lease, message.timeout).await?).await),
-            Err(reason) => Ok(Outcome::NotSent(reason, None)),
+            Err(reason) => Ok(Delivery::without_response(Outcome::NotSent(reason, None))),
         }
     };
     Box::pin(shared.senders.try_in_turn(&message.destination, &nodes, send)).await
@@ -60,7 +61,7 @@ pub(crate) async fn deliver(
 
 impl Senders {
     /// `nodes` are the ids and names of all members, starting with this node.
-    async fn try_in_turn<F: Future<Output = Result<Outcome, Skipped>>>(
+    async fn try_in_turn<F: Future<Output = Result<Delivery, Skipped>>>(
         &self,
         destination: &str,
         nodes: &[(NodeId, String)],
@@ -71,8 +72,8 @@ impl Senders {
         let mut failures = Vec::new();
         for index in (first..nodes.len()).chain(0..first) {
             let (node, name) = &nodes[index];
-            let outcome = match send(*node).await {
-                Ok(outcome) => outcome,
+            let delivery = match send(*node).await {
+                Ok(delivery) => delivery,
                 Err(Skipped::Deposed) => {
                     return Outcome::NotSent("the leader has changed".to_owned(), None);
                 }
@@ -81,13 +82,15 @@ impl Senders {
                     continue;
                 }
             };
+            let may_depend_on_sender = delivery.may_depend_on_sender();
+            let outcome = delivery.outcome;
             // A receiver that requests a delay was reached. Any other failure may be due to the node's network.
             let works = matches!(outcome, Outcome::Sent | Outcome::NotSent(_, Some(_)));
             let (next, _) = &nodes[(index + 1) % nodes.len()];
             self.prefer(destination, if works { *node } else { *next });
             // A rejection delays the retry by minutes, which a peer's outdated secret file must not cause.
             let is_peer_rejected = index > 0 && matches!(outcome, Outcome::Refused(_));
-            let tries_next = is_peer_rejected || receivers::may_depend_on_sender(&outcome);
+            let tries_next = is_peer_rejected || may_depend_on_sender;
             if !tries_next || nodes.len() == 1 {
                 return outcome;
             }

@@ -12,7 +12,9 @@ use std::{
 };
 
 pub use alertmanager::Alertmanager;
-use alerts::{DesiredAlert, DispatchConfig, Labels, NAME, Objective, Scope, labels, rules};
+use alerts::{
+    DesiredAlert, DispatchConfig, Labels, NAME, Objective, OwnProblem, Scope, labels, rules,
+};
 pub use declared::{ALERTMANAGER_KEYS, KEYS};
 use history::{Alerting, Alertmanagers, FileFinder, LogStore};
 use model::{
@@ -21,6 +23,8 @@ use model::{
     kind::Table,
 };
 use receivers::{Http, Integration, Policy};
+
+use crate::Owned;
 
 const MAX_RETIRED: usize = 1_000;
 
@@ -195,7 +199,7 @@ impl Settings {
     /// Returns the labels of a critical alert about the monitor itself.
     #[must_use]
     pub fn self_alert_labels(&self) -> Labels {
-        self.self_alert("BellwetherShardsDown", "critical", &[], String::new()).labels
+        self.self_alert(OwnProblem::ShardsDown, &[], String::new()).labels
     }
 
     /// Returns the reason if no alert can reach anyone.
@@ -215,6 +219,18 @@ impl Settings {
     /// Builds an alert about the monitor itself, for its operators.
     pub(crate) fn self_alert(
         &self,
+        problem: OwnProblem,
+        about: &[(&str, &str)],
+        summary: String,
+    ) -> DesiredAlert {
+        let mut alert = self.named_self_alert(problem.name(), problem.severity(), about, summary);
+        alert.annotations.insert("remedy".to_owned(), problem.remedy().to_owned());
+        alert
+    }
+
+    /// Like [`Self::self_alert`], also for a problem that only a newer node knows.
+    pub(crate) fn named_self_alert(
+        &self,
         name: &str,
         severity: &str,
         about: &[(&str, &str)],
@@ -233,7 +249,7 @@ impl Settings {
     pub(crate) fn for_team(&self, mut alert: DesiredAlert, scope: &Scope) -> DesiredAlert {
         let mut own = alert.labels.clone();
         own.retain(|name, _| !self.monitoring_labels.contains_key(name));
-        own.extend(labels(scope.fixed_labels()));
+        own.extend(self.owner_of(&Owned::Scoped(scope.clone())));
         if !scope.is_all() && alerts::is_within(scope, &own) {
             alert.labels = own;
             alert.scope = scope.clone();
@@ -242,7 +258,7 @@ impl Settings {
     }
 
     /// Retains the removed integrations of `previous` that open incidents, so that those incidents can still be closed.
-    pub(crate) fn retain_removed_channels(&mut self, previous: &Self) {
+    pub fn retain_removed_channels(&mut self, previous: &Self) {
         let mut known: BTreeSet<_> =
             self.integrations.values().map(|one| one.channel.destination.clone()).collect();
         let latest_first =

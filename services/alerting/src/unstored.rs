@@ -10,7 +10,7 @@ mod survivor;
 
 use std::{sync::Arc, time::Duration};
 
-use alerts::{DesiredAlert, Dispatcher, records};
+use alerts::{DesiredAlert, Dispatcher, OwnProblem, records};
 use model::Millis;
 use notifier::Notifier;
 use survivor::Survivor;
@@ -30,7 +30,6 @@ const DISK_PENDING_FOR: Millis = Millis::from_secs(10);
 const PENDING_FOR: Millis = Millis::from_secs(60);
 /// Keeps a flapping condition firing as one alert.
 const KEEP_FIRING_FOR: Millis = Millis::from_secs(15);
-const DISK_FULL: &str = "BellwetherDiskFull";
 
 pub(crate) async fn run(shared: Arc<Shared>) {
     // Alerts from before a restart may have been sent to receivers that only the replica knows.
@@ -47,11 +46,9 @@ pub(crate) async fn run(shared: Arc<Shared>) {
 }
 
 async fn report_problem(shared: &Shared, notifier: &mut Notifier) {
-    let was_full = notifier
-        .dispatcher
-        .lock()
-        .alerts()
-        .any(|(_, alert)| alert.is_firing() && alert.label(alerts::NAME) == DISK_FULL);
+    let was_full = notifier.dispatcher.lock().alerts().any(|(_, alert)| {
+        alert.is_firing() && alert.label(alerts::NAME) == OwnProblem::DiskFull.name()
+    });
     let desired = Vec::from_iter(problem(shared, &shared.settings(), was_full).await);
     notifier.dispatcher.lock().raise(
         Dispatcher::SELF_ALERTS,
@@ -81,10 +78,10 @@ async fn problem(shared: &Shared, settings: &Settings, was_full: bool) -> Option
     let (shards, name) = (&shared.shards, shared.node_name());
     let has_leader = quorum::is_reached(shards, None).await;
     let leads = shards.meta_role().borrow().is_leader();
-    let alert = |alert: &str, pending_for: Millis, summary: String| {
+    let alert = |problem: OwnProblem, pending_for: Millis, summary: String| {
         Some(DesiredAlert {
             pending_for,
-            ..settings.self_alert(alert, "critical", &[("node", &name)], summary)
+            ..settings.self_alert(problem, &[("node", &name)], summary)
         })
     };
     if let Some(disk) =
@@ -94,7 +91,7 @@ async fn problem(shared: &Shared, settings: &Settings, was_full: bool) -> Option
             "the disk of the node {name} is full, so it stores no check results and no alerts; free space in {}",
             disk.path.display()
         );
-        return alert(DISK_FULL, DISK_PENDING_FOR, summary);
+        return alert(OwnProblem::DiskFull, DISK_PENDING_FOR, summary);
     }
     let reason = if shards.is_disk_stalled() && (leads || !has_leader) {
         "its disk does not respond"
@@ -108,5 +105,5 @@ async fn problem(shared: &Shared, settings: &Settings, was_full: bool) -> Option
     let summary = format!(
         "the node {name} cannot store alerts, so outages may go unnoticed: {reason}; see `bellwether cluster status`"
     );
-    alert("BellwetherAlertingDown", PENDING_FOR, summary)
+    alert(OwnProblem::AlertingDown, PENDING_FOR, summary)
 }

@@ -8,6 +8,7 @@ mod coverage;
 mod drift;
 mod external;
 mod metrics;
+mod not_in_force;
 mod routes;
 mod scrapes;
 
@@ -74,15 +75,17 @@ impl Doctor {
         resources.retain(|one| doctor.scope.selector().matches(&one.spec.labels));
         resources.sort_unstable_by(|one, other| one.id().cmp(other.id()));
         let resources = Resources::from(resources);
-        let (alerting, history) = tokio::join!(
+        let (alerting, history, not_in_force) = tokio::join!(
             alerting::examine(&doctor, &resources),
-            examine_history(&doctor, &resources)
+            examine_history(&doctor, &resources),
+            not_in_force::examine(&doctor)
         );
         let local = [
             coverage::unknown(&resources, shards.now()),
             coverage::not_monitored(&resources, doctor.kinds),
         ];
         let mut checks: Vec<_> = alerting.into_iter().chain(local).chain(history).collect();
+        checks.extend(not_in_force);
         if doctor.scope.is_all() {
             checks.push(coverage::backup(doctor.last_backup, shards.now()));
             checks.extend(drift::examine(&doctor.drift));

@@ -5,7 +5,7 @@ use std::{borrow::Cow, sync::Arc, time::Duration};
 use analysis::{DAY, scorecard};
 use history::was_selected;
 use model::{ResourceId, WallTime, selector::Selector};
-use raft::LeaderCall;
+use raft::PeerCall;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::Value;
 use series::{Labels, Scope};
@@ -22,7 +22,7 @@ use crate::{
     worker::Report,
 };
 
-static CALL: LeaderCall<Request, Value> = LeaderCall::json("analysis", CALL_TIMEOUT);
+static CALL: PeerCall<Request, Value> = PeerCall::json("analysis");
 const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Selects results.
@@ -120,7 +120,7 @@ impl Analyzer {
 
     async fn request<T: DeserializeOwned>(&self, request: Request) -> Result<T, Unavailable> {
         let local = |request| serve(Arc::clone(&self.0), request);
-        let response = CALL.call(&self.0.shards, request, local).await;
+        let response = CALL.call_leader(&self.0.shards, request, CALL_TIMEOUT, local).await;
         let response =
             response.map_err(|error| Unavailable(format!("no analysis is available: {error}")))?;
         serde_json::from_value(response)
@@ -129,7 +129,7 @@ impl Analyzer {
 }
 
 pub(crate) fn register_call(shared: &Arc<Shared>) {
-    CALL.register(&shared.shards, Arc::clone(shared), serve);
+    CALL.register(&shared.shards, Arc::clone(shared), |shared, request, _| serve(shared, request));
 }
 
 async fn serve(shared: Arc<Shared>, request: Request) -> Result<Value, String> {

@@ -47,6 +47,13 @@ const LATER_KEYS: [&str; 3] = [
     "defaults.confirm",
 ];
 
+/// The keys and values that version 0.4.0 does not accept.
+const KEYS_SINCE_FAULT_RULES: [&str; 3] = [
+    "profiles.adjusts.auto",
+    "profiles.resources.serves_metrics",
+    "profiles.resources.rules.explained_by|if_present|input|latest|subject|transient",
+];
+
 /// The options of `config apply` and `config rollback`.
 #[derive(Debug, Clone, Default)]
 pub struct ApplyOptions {
@@ -70,6 +77,7 @@ pub struct Change {
     /// The settings that differ, such as `alerts.route`.
     changed_keys: Vec<String>,
     options: ApplyOptions,
+    removes_objects: bool,
     /// `None` if the version would be the same.
     rollout: Option<Rollout>,
     survey: Survey,
@@ -84,8 +92,7 @@ impl Change {
     }
 
     pub(crate) fn removes_anything(&self) -> bool {
-        self.view.removed.count() > 0
-            || self.view.objects.iter().any(|line| line.starts_with("removed "))
+        self.view.removed.count() > 0 || self.removes_objects
     }
 
     pub(crate) fn warn(&mut self, warning: &str) {
@@ -117,7 +124,7 @@ pub(crate) fn read_applied(build: &Build, document: &Value) -> Result<Applied, V
     if !settings["alerts"]["global"].is_null() && settings["alerts"]["receivers"].is_null() {
         let detail =
             "`receivers` is missing; `global` must not change those of the nodes' files".to_owned();
-        problems.push(Problem { pointer: "/alerts".to_owned(), detail });
+        problems.push(Problem::new("/alerts".to_owned(), detail));
     }
     match applied::read(document, build.kinds, &build.omitted, others, &secrets) {
         Ok(applied) if problems.is_empty() => Ok(applied),
@@ -176,6 +183,16 @@ pub(crate) fn needs_upgrade(build: &Build, settings: &Value) -> bool {
 }
 
 impl Configuration {
+    /// Rejects settings that a node of version 0.4.0 would leave out, as long as the cluster has one.
+    pub(crate) fn require_known_keys(&self, settings: &Value) -> Result<(), Error> {
+        let has_older_nodes =
+            self.shards().rules_version() < model::fault::FAULT_RULES && !self.is_alone();
+        if has_older_nodes && KEYS_SINCE_FAULT_RULES.iter().any(|path| has_path(settings, path)) {
+            return Err(Error::older_nodes("the new keys of profiles"));
+        }
+        Ok(())
+    }
+
     /// Validates a document as the new applied layer.
     ///
     /// # Errors
@@ -200,6 +217,7 @@ impl Configuration {
         {
             return Err(Error::older_nodes("these sections"));
         }
+        self.require_known_keys(&settings)?;
         self.require_known_regions(&applied)?;
         let (survey, number, present) = self.begin_change(&options).await?;
         let takes_resources =
@@ -238,7 +256,7 @@ impl Configuration {
     fn require_known_regions(&self, applied: &Applied) -> Result<(), Error> {
         let unknown = applied.resources.iter().enumerate().filter_map(|(index, spec)| {
             let detail = self.shards().region(spec.probe_region.as_ref()?).err()?;
-            Some(Problem { pointer: format!("/resources/{index}/probe_region"), detail })
+            Some(Problem::new(format!("/resources/{index}/probe_region"), detail))
         });
         let unknown: Vec<_> = unknown.collect();
         if unknown.is_empty() { Ok(()) } else { Err(Error::Unplaceable(unknown)) }
@@ -321,7 +339,8 @@ impl Configuration {
         let rollout = (!is_same || self.shards().has_unfinished_config()).then_some(rollout);
         let changed_keys =
             summary::changed_keys(&before.composed.document, &after.composed.document);
-        Ok(Change { digests, changed_keys, options, rollout, survey, view })
+        let removes_objects = after.removes_objects(&before);
+        Ok(Change { digests, changed_keys, options, removes_objects, rollout, survey, view })
     }
 
     /// Commits a change unless it is a dry run, and waits until every reachable node runs it.

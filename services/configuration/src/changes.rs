@@ -121,6 +121,13 @@ impl Active {
         lines
     }
 
+    /// True if `before` has an object that this version does not have.
+    pub(crate) fn removes_objects(&self, before: &Self) -> bool {
+        let objects = self.composed.objects.iter();
+        let current: BTreeSet<_> = objects.map(|one| (one.kind.noun, &one.name)).collect();
+        before.composed.objects.iter().any(|one| !current.contains(&(one.kind.noun, &one.name)))
+    }
+
     /// Rejects the loss of all rule groups or all receivers, which a truncated file would cause.
     pub(crate) fn check_removals(&self, before: &Self, remedy: &str) -> Result<(), Error> {
         let is_lost = |kind: &&'static Kind| {

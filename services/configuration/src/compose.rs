@@ -112,7 +112,7 @@ impl fmt::Display for Finding {
 
 impl Finding {
     pub(crate) fn new(layer: Layer, pointer: &str, detail: impl Into<String>) -> Self {
-        Self { layer, problem: Problem { pointer: pointer.to_owned(), detail: detail.into() } }
+        Self { layer, problem: Problem::new(pointer.to_owned(), detail.into()) }
     }
 }
 
@@ -285,11 +285,10 @@ impl Composed {
     /// Attributes a problem of the combined document to its layer.
     pub(crate) fn attribute(&self, problem: Problem) -> Finding {
         match self.piece(&problem.pointer) {
-            Some((piece, rest)) => Finding::new(
-                piece.layer.clone(),
-                &format!("{}{rest}", piece.original),
-                &*problem.detail,
-            ),
+            Some((piece, rest)) => {
+                let pointer = format!("{}{rest}", piece.original);
+                Finding { layer: piece.layer.clone(), problem: Problem { pointer, ..problem } }
+            }
             None => Finding { layer: Layer::Files, problem },
         }
     }
@@ -333,10 +332,8 @@ mod tests {
         assert_eq!(composed.adopted, [(kind::RULE_GROUPS, "g".to_owned())]);
         assert_eq!(composed.document["alerts"]["health_for"], "1m");
         let traced = |index: usize| {
-            let problem = Problem {
-                pointer: format!("/alerts/objectives/{index}/period"),
-                detail: "bad".to_owned(),
-            };
+            let problem =
+                Problem::new(format!("/alerts/objectives/{index}/period"), "bad".to_owned());
             composed.attribute(problem).to_string()
         };
         assert_eq!(traced(0), "the nodes' files: alerts.objectives[0].period: bad");

@@ -30,6 +30,12 @@ impl Configuration {
     /// Describes the declared resources that are not monitored as declared.
     pub(crate) fn conflicts(&self) -> Vec<String> {
         const MAX_LISTED: usize = 20;
+        self.skipped_resources().into_iter().take(MAX_LISTED).map(|(_, detail)| detail).collect()
+    }
+
+    /// Returns the declared resources that are not monitored as declared, each with a description.
+    #[must_use]
+    pub fn skipped_resources(&self) -> Vec<(model::ResourceId, String)> {
         let describe = |id: &model::ResourceId| match self.shards().local_resource(id) {
             Some(row) if row.identity.owner.is_configuration() => None,
             Some(row) => Some(format!(
@@ -44,8 +50,7 @@ impl Configuration {
             .version
             .conflicts
             .iter()
-            .filter_map(describe)
-            .take(MAX_LISTED)
+            .filter_map(|id| Some((id.clone(), describe(id)?)))
             .collect()
     }
 }

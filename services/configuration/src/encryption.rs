@@ -56,8 +56,10 @@ impl Keyring {
     pub fn decode(root: &Table<'_>, resolve_path: &dyn Fn(&str, &str) -> PathBuf) -> Self {
         let read = |table: Table<'_>| {
             let file = resolve_path(&table.at("key_file"), &table.get::<String>("key_file")?);
-            let text = config::secrets::check_readable(&file, None)
-                .and_then(|()| pager::read_template(&file));
+            config::secrets::check_readable(&file, None)
+                .map_err(|error| table.invalid("key_file", error))
+                .ok()?;
+            let text = pager::read_template(&file);
             text.and_then(|text| Self::parse(&text))
                 .map_err(|detail| table.problem("key_file", detail))
                 .ok()

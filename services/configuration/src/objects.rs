@@ -298,7 +298,7 @@ impl Configuration {
     /// Returns the object to store, if a token may declare it.
     fn screen(&self, kind: &'static Kind, name: &str, body: Value) -> Result<Value, Error> {
         let invalid = |pointer: &str, detail: String| {
-            Error::Invalid(vec![Problem { pointer: pointer.to_owned(), detail }])
+            Error::Invalid(vec![Problem::new(pointer.to_owned(), detail)])
         };
         let Value::Object(mut keys) = body else {
             return Err(invalid("", "expected a mapping".to_owned()));
@@ -328,6 +328,7 @@ impl Configuration {
         {
             return Err(Error::older_nodes(&format!("this {} from the API", kind.noun)));
         }
+        self.require_known_keys(&wrapped)?;
         // Only here: a file must still load after one of its exceptions has expired.
         if kind == kind::EXCEPTIONS
             && findings::parse_expiry(&document["expires"])
@@ -430,7 +431,7 @@ fn check_object(
             let detail = format!(
                 "expected 1 to {MAX_INTEGRATIONS} integrations, in lists such as `webhook_configs`"
             );
-            problems.push(Problem { pointer: String::new(), detail });
+            problems.push(Problem::new(String::new(), detail));
         }
     }
     if problems.is_empty() { Ok(()) } else { Err(Error::Invalid(problems)) }

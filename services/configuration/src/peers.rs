@@ -7,6 +7,7 @@ use std::{collections::BTreeMap, time::Duration};
 use api_types::config::{NodeState, NodeView};
 use futures_util::future::join_all;
 use model::{NodeId, agent::AGENT_RULES};
+use raft::PeerCall;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tokio::time::timeout;
@@ -18,7 +19,7 @@ use crate::{
     rollout,
 };
 
-const CALL: &str = "configuration";
+static CALL: PeerCall<Request, Response> = PeerCall::json("configuration");
 const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
 /// The time for a node to catch up with `meta` and the shards, before it reports what it has.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(3);
@@ -87,10 +88,8 @@ impl Survey {
 }
 
 pub(crate) fn register(configuration: &Configuration) {
-    configuration.shards().register_call(CALL, configuration.clone(), |this, body, _| async move {
-        let request = serde_json::from_slice(&body).map_err(|error| error.to_string())?;
-        let response = this.serve(request).await.map_err(|error| error.to_string())?;
-        serde_json::to_vec(&response).map_err(|error| error.to_string())
+    CALL.register(configuration.shards(), configuration.clone(), |this, request, _| async move {
+        this.serve(request).await.map_err(|error| error.to_string())
     });
 }
 
@@ -207,11 +206,7 @@ impl Configuration {
             Request::Activate | Request::Load | Request::Try(_) => DECODE_TIMEOUT,
             Request::Propose => rollout::TIMEOUT,
         };
-        let body = serde_json::to_vec(request).expect("a request is plain data");
-        serde_json::from_slice(
-            &self.shards().call_node(node, CALL, body, (limit, limit)).await.ok()?,
-        )
-        .ok()
+        CALL.call(self.shards(), node, request, limit).await.ok()
     }
 
     pub(crate) async fn call(&self, node: NodeId, request: &Request) -> Option<Response> {

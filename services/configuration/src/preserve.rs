@@ -98,7 +98,7 @@ fn report_hidden(value: &Value, pointer: &str, problems: &mut Vec<Problem>) {
             }
         }
         Value::String(text) if is_hidden(text) => {
-            problems.push(Problem { pointer: pointer.to_owned(), detail: STILL_HIDDEN.to_owned() });
+            problems.push(Problem::new(pointer.to_owned(), STILL_HIDDEN.to_owned()));
         }
         _ => {}
     }

@@ -7,7 +7,7 @@ use std::{collections::BTreeMap, rc::Rc};
 
 use client::secrets::{Secret, SecretValue};
 use model::{
-    decode::{Problems, child, nearest, word},
+    decode::{InvalidValue, ProblemCode, Problems, child, did_you_mean, word},
     kind::Key,
     origins::{AllowedOrigin, SecretDestination},
 };
@@ -185,9 +185,9 @@ impl Resolver<'_> {
                     SecretValue::File(file) => (file_key, file.to_string_lossy().into()),
                 }
             }
-            Err(detail) => {
+            Err(error) => {
                 if !self.accepts_any {
-                    problems.report(at, detail);
+                    problems.add(error.at(at));
                 }
                 // Each use then fails with this path in its error.
                 (file_key, format!("{UNAVAILABLE}{name}").into())
@@ -200,28 +200,37 @@ impl Resolver<'_> {
         self.secrets.get(name).filter(|_| (self.may_use)(at, name))
     }
 
-    fn authorize(&self, name: &str, at: &str, recipients: &Recipients) -> Result<&Secret, String> {
+    fn authorize(
+        &self,
+        name: &str,
+        at: &str,
+        recipients: &Recipients,
+    ) -> Result<&Secret, InvalidValue> {
         let is_of_file = (self.is_of_file)(at);
         let secret = self.find(at, name).ok_or_else(|| {
             let known = self.secrets.keys().map(String::as_str);
             let known: Vec<_> = known.filter(|known| (self.may_use)(at, known)).collect();
-            let hint = nearest(name, &known);
-            let hint = if hint.contains("did you mean") { hint.as_str() } else { "" };
-            format!("there is no secret `{name}`{hint}")
+            let detail = format!("there is no secret `{name}`");
+            match did_you_mean(name, &known) {
+                Some(hint) => InvalidValue::new(ProblemCode::MisspelledSecret, detail + &hint),
+                None => InvalidValue::from(detail),
+            }
         })?;
         if secret.origins.is_empty() {
             let is_free = is_of_file && matches!(secret.value, SecretValue::File(_));
             return is_free.then_some(secret).ok_or_else(|| {
                 format!("the secret `{name}` has no `origins`, so only the nodes' files can use it")
+                    .into()
             });
         }
         if recipients.has_unknown_server {
             return Err(format!(
                 "the secret `{name}` has `origins`, so its destination must be a valid address that is written here or \
                  is a secret"
-            ));
+            ).into());
         }
-        check_origins(name, secret, &recipients.servers).map(|()| secret)
+        check_origins(name, secret, &recipients.servers)?;
+        Ok(secret)
     }
 }
 

@@ -68,7 +68,7 @@ impl Editor {
             None => previous.unwrap_or_else(|| self.scope.clone()),
             Some(Value::Null) => self.scope.clone(),
             Some(written) => Scope::of_value(written).map_err(|detail| {
-                Error::Invalid(vec![Problem { pointer: "/scope".to_owned(), detail }])
+                Error::Invalid(vec![Problem::new("/scope".to_owned(), detail)])
             })?,
         };
         if self.manages(&scope) {
@@ -163,8 +163,7 @@ impl Editor {
                     name.filter(|name| !may_use(&active.layers.objects, &self.scope, name))
                 {
                     let pointer = child(mapping.at.trim_start_matches(&root), &key);
-                    problems
-                        .push(Problem { pointer, detail: format!("there is no secret `{name}`") });
+                    problems.push(Problem::new(pointer, format!("there is no secret `{name}`")));
                 }
             }
         });

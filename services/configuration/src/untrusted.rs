@@ -31,7 +31,7 @@ pub(crate) fn rejected_keys(keys: &'static [Key], document: &Value) -> Vec<Probl
                 }
                 None => reason(mapping.at, name, value),
             };
-            found.extend(detail.map(|detail| Problem { pointer: child(mapping.at, name), detail }));
+            found.extend(detail.map(|detail| Problem::new(child(mapping.at, name), detail)));
         }
     });
     found

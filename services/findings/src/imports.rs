@@ -14,7 +14,7 @@ use std::{sync::Arc, time::Duration};
 use kit::findings::Assessment;
 use model::{HealthStatus, Millis, Resource, ResourceId, Revision, selector::Selector};
 use parking_lot::Mutex;
-use raft::{LeaderCall, LeaderCallError, Leadership};
+use raft::{Leadership, PeerCall, PeerCallError};
 use tokio_util::sync::CancellationToken;
 use tracing::debug;
 
@@ -30,7 +30,8 @@ const INTERVAL: Duration = Duration::from_secs(15);
 /// As for the assessments of sources.
 const VALID_FOR: Millis = Millis::from_secs(300);
 /// Its timeout is that of a commit.
-static COMPARE: LeaderCall<(), ()> = LeaderCall::json("findings/compare", Duration::from_secs(10));
+static COMPARE: PeerCall<(), ()> = PeerCall::json("findings/compare");
+const COMPARE_CALL_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Default)]
 pub(crate) struct Importer {
@@ -46,11 +47,11 @@ struct Comparison {
 }
 
 pub(crate) fn start(findings: &Findings, stop: &CancellationToken) {
-    COMPARE.register(&findings.shards, findings.clone(), serve);
+    COMPARE.register(&findings.shards, findings.clone(), |findings, (), _| serve(findings));
     tokio::spawn(findings.shards.while_leader("findings-imports", stop, findings.clone(), lead));
 }
 
-async fn serve(findings: Findings, (): ()) -> Result<(), String> {
+async fn serve(findings: Findings) -> Result<(), String> {
     Box::pin(findings.compare()).await.map_err(|error| error.to_string())
 }
 
@@ -79,8 +80,8 @@ impl Findings {
     }
 
     /// Has the leader compare now, so that the next step of a pipeline sees the results.
-    async fn compare_on_leader(&self) -> Result<(), LeaderCallError> {
-        COMPARE.call(&self.shards, (), |()| serve(self.clone(), ())).await
+    async fn compare_on_leader(&self) -> Result<(), PeerCallError> {
+        COMPARE.call_leader(&self.shards, (), COMPARE_CALL_TIMEOUT, |()| serve(self.clone())).await
     }
 
     async fn compare(&self) -> Result<(), SubmitError> {

@@ -4,11 +4,11 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
 use model::{NodeId, WallTime};
-use raft::MAX_SKEW_MS;
+use raft::{MAX_SKEW_MS, PeerCall};
 
 use crate::{History, Shared};
 
-const CALL: &str = "history-clock";
+static CALL: PeerCall<(), i64> = PeerCall::postcard("history-clock");
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// A reading is off by at most half of its round trip, so latency never looks like skew.
 const MAX_ROUND_TRIP: Duration = Duration::from_millis(MAX_SKEW_MS);
@@ -40,8 +40,8 @@ impl Shared {
 }
 
 pub(crate) fn register(shared: &Arc<Shared>) {
-    shared.shards.register_call(CALL, Arc::clone(shared), |shared, _, _| async move {
-        postcard::to_stdvec(&shared.shards.clock().wall().0).map_err(|error| error.to_string())
+    CALL.register(&shared.shards, Arc::clone(shared), |shared, (), _| async move {
+        Ok(shared.shards.clock().wall().0)
     });
 }
 
@@ -61,8 +61,7 @@ pub(crate) async fn run(shared: Arc<Shared>) {
 
 async fn read(shared: &Shared, node: NodeId) -> Option<(NodeId, Reading)> {
     let sent = shared.monotonic_ms();
-    let call = shared.shards.call_node(node, CALL, Vec::new(), (MAX_ROUND_TRIP, MAX_ROUND_TRIP));
-    let wall = postcard::from_bytes(&call.await.ok()?).ok()?;
+    let wall = CALL.call(&shared.shards, node, &(), MAX_ROUND_TRIP).await.ok()?;
     let received = shared.monotonic_ms();
     // The call's timeout does not cover a pause of this process.
     let is_timely = Duration::from_millis(received.abs_diff(sent)) <= MAX_ROUND_TRIP;

@@ -129,7 +129,13 @@ impl Shared {
     pub(crate) fn append(&self, store: &Store, batch: &Batch) {
         // Clients are rejected before this limit. Resource series bypass admission, and must not use the memory that
         // health checks need.
-        self.counts.dropped_samples.fetch_add(store.append_within(batch, self.memory / 2), Relaxed);
+        let dropped = store.append_within(batch, self.memory / 2);
+        if dropped > 0 {
+            self.counts.dropped_samples.fetch_add(dropped, Relaxed);
+            let reason = "there is no memory for new series, not even for those of resources: raise history.memory";
+            let unknown = series::Labels::default();
+            self.admission.dropped.record(&series::Scope::ALL, unknown.view(), reason, self.now());
+        }
     }
 
     /// Waits until the store has ingested everything that this node has applied. Returns false on timeout.

@@ -7,7 +7,7 @@
 use std::{sync::Arc, time::Duration};
 
 use model::Term;
-use raft::{LeaderCall, LeaderCallError, Role};
+use raft::{PeerCall, PeerCallError, Role};
 use serde::{Deserialize, Serialize};
 use series::{Admission, Batch};
 use tokio::{
@@ -17,7 +17,7 @@ use tokio::{
 
 use crate::{History, Shared, Unavailable, otlp, push, write::not_stored};
 
-static CALL: LeaderCall<Request, Rejections> = LeaderCall::postcard("history-write", CALL_TIMEOUT);
+static CALL: PeerCall<Request, Rejections> = PeerCall::postcard("history-write");
 /// Time that a write waits for the writes before it.
 const WAIT_TIMEOUT: Duration = Duration::from_secs(5);
 const CALL_TIMEOUT: Duration = Duration::from_secs(20);
@@ -47,7 +47,9 @@ impl<T: Default> Writer<T> {
             |_| Unavailable("too many writes are waiting for the leader; try again".to_owned());
         let mut guard = timeout(WAIT_TIMEOUT, self.0.lock()).await.map_err(busy)?;
         let role = *shared.shards.meta_role().borrow();
-        let Role::Leader(leadership) = role else { return Err(no_leader()) };
+        let Role::Leader(leadership) = role else {
+            return Err(not_sent("the cluster has no leader"));
+        };
         if guard.0 != Some(leadership.term) {
             *guard = (None, T::default());
             // An entry with an unknown outcome is applied before this one.
@@ -69,8 +71,8 @@ impl<T> Turn<'_, T> {
     }
 }
 
-fn no_leader() -> Unavailable {
-    Unavailable("the cluster has no leader; it is safe to send the samples again".to_owned())
+fn not_sent(reason: &str) -> Unavailable {
+    Unavailable(format!("{reason}; it is safe to send the samples again"))
 }
 
 pub(crate) fn unreadable<E>(_: E) -> Unavailable {
@@ -83,7 +85,9 @@ async fn serve(shared: Arc<Shared>, request: Request) -> Result<Rejections, Stri
 
 impl History {
     pub(crate) fn register_leader_call(&self) {
-        CALL.register(&self.0.shards, Arc::clone(&self.0), serve);
+        CALL.register(&self.0.shards, Arc::clone(&self.0), |shared, request, _| {
+            serve(shared, request)
+        });
     }
 }
 
@@ -94,10 +98,13 @@ impl Shared {
         request: Request,
         admission: &mut Admission,
     ) -> Result<(), Unavailable> {
-        let call = CALL.call(&self.shards, request, |request| serve(Arc::clone(self), request));
+        let local = |request| serve(Arc::clone(self), request);
+        let call = CALL.call_leader(&self.shards, request, CALL_TIMEOUT, local);
         let (count, reasons) = call.await.map_err(|error| match error {
-            LeaderCallError::NoLeader => no_leader(),
-            LeaderCallError::Failed(reason) => Unavailable(reason),
+            PeerCallError::NotSent(reason) => not_sent(&reason),
+            PeerCallError::Unknown(reason) | PeerCallError::Unsupported(reason) => {
+                Unavailable(reason)
+            }
         })?;
         admission.rejected += count;
         reasons.into_iter().for_each(|(reason, series)| admission.reject(0, &reason, || series));

@@ -69,7 +69,7 @@ pub use reload::RELOADABLE_KEYS;
 pub use reports::{AGENT_LABEL, AgentReport, AgentWriter};
 pub use resources::{ITEM, PREFIX, series_name, was_selected};
 pub use scrape::{
-    AgentScrapes, NoTargets, PreviewError, TargetState,
+    AgentScrapes, IncompleteJob, NoTargets, PreviewError, TargetState,
     discovery::{ListTargets, kubernetes::KubernetesApi},
 };
 pub use settings::{

@@ -4,9 +4,9 @@ mod page;
 
 use std::{collections::HashMap, io, ops::RangeInclusive, sync::Arc, time::Duration};
 
-use model::{NodeId, schema_evolution};
+use model::NodeId;
 use parking_lot::Mutex;
-use raft::{JournalPage, legacy_calls::HISTORY};
+use raft::{JournalPage, PeerCall, legacy_calls::HISTORY};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use series::{Block, Store, frame::KeyframeId};
 use tokio::time::Instant;
@@ -20,7 +20,7 @@ use crate::{
 };
 
 /// Prefix of every request, by which version 0.2.0 recognises the call.
-const REQUEST_PREFIX: &[u8] = b"\0history";
+const REQUEST_PREFIX: [u8; 8] = *b"\0history";
 /// Maximum size of one response. Heartbeats on the same connection wait behind it.
 pub(crate) const MAX_RESPONSE_BYTES: usize = 256 << 10;
 /// Long, because the peer may have to flush its head.
@@ -40,6 +40,17 @@ pub(crate) enum PeerRequest {
     Journal { group: usize, after: u64 },
     /// Reads a keyframe that the journal refers to.
     Keyframe(KeyframeId),
+}
+
+/// Encoded without a tag: the caller knows from its request which type to expect.
+#[derive(Serialize)]
+#[serde(untagged)]
+enum PeerResponse {
+    Blocks(BlockList),
+    Bytes(Vec<u8>),
+    Verified(bool),
+    Journal(JournalRange),
+    Keyframe(Arc<[u8]>),
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -83,15 +94,15 @@ impl Leases {
     }
 }
 
-fn encode(message: &impl Serialize) -> Vec<u8> {
-    postcard::to_stdvec(message).expect("messages are always serializable")
+fn peer_call<Request, Response>() -> PeerCall<([u8; 8], Request), Response> {
+    PeerCall::postcard(HISTORY)
 }
 
 impl History {
     /// Registers the handler for requests from other nodes.
     pub fn register_calls(&self) {
-        self.0.shards.register_call(HISTORY, self.clone(), |history, body, _| async move {
-            history.handle_peer_request(&body).await.map_err(|error| error.0)
+        peer_call().register(&self.0.shards, self.clone(), |history, (_, request), _| async move {
+            history.handle_peer_request(request).await.map_err(|error| error.0)
         });
         self.register_leader_call();
         clock::register(&self.0);
@@ -104,33 +115,30 @@ impl History {
         failover::register::<LogRequest>(&self.0);
     }
 
-    async fn handle_peer_request(&self, bytes: &[u8]) -> Result<Vec<u8>, Unavailable> {
-        let peer_request =
-            bytes.strip_prefix(REQUEST_PREFIX).and_then(|rest| postcard::from_bytes(rest).ok());
+    async fn handle_peer_request(&self, request: PeerRequest) -> Result<PeerResponse, Unavailable> {
         let shared = &self.0;
-        match peer_request.ok_or_else(|| Unavailable("the request cannot be read".to_owned()))? {
+        match request {
             PeerRequest::ListBlocks { to, span, indexes } => {
-                shared.list_blocks(to, span, &indexes).await.map(|block_list| encode(&block_list))
+                shared.list_blocks(to, span, &indexes).await.map(PeerResponse::Blocks)
             }
             PeerRequest::ReadBlock { to, part: block, offset } => {
                 let block = shared.leases.block(to, block)?;
-                shared
-                    .with_store(move |_, _| Ok(encode(&block.bytes(offset, MAX_RESPONSE_BYTES)?)))
-                    .await
+                let bytes = shared.with_store(move |_, _| block.bytes(offset, MAX_RESPONSE_BYTES));
+                bytes.await.map(PeerResponse::Bytes)
             }
             PeerRequest::VerifyBlock { to, part: block } => {
                 let block = shared.leases.block(to, block)?;
-                shared.blocking(move |_| encode(&block.verify())).await
+                shared.blocking(move |_| block.verify()).await.map(PeerResponse::Verified)
             }
             PeerRequest::Journal { group, after }
                 if group < shared.shards.applied_indexes().len() =>
             {
-                shared.journal(group, after).await.map(|page| encode(&page))
+                shared.journal(group, after).await.map(PeerResponse::Journal)
             }
             PeerRequest::Keyframe(id) => {
                 let found = shared.blocking(move |shared| shared.shards.keyframe(id)).await?;
                 let missing = || Unavailable("the keyframe is missing or damaged".to_owned());
-                found.ok().flatten().map(|bytes| encode(&bytes)).ok_or_else(missing)
+                found.ok().flatten().map(PeerResponse::Keyframe).ok_or_else(missing)
             }
             PeerRequest::Journal { .. } => Err(Unavailable("there is no such group".to_owned())),
         }
@@ -148,11 +156,9 @@ impl Shared {
         node: NodeId,
         peer_request: &PeerRequest,
     ) -> Result<T, Unavailable> {
-        let body = [REQUEST_PREFIX, &encode(peer_request)].concat();
-        let response =
-            self.shards.call_node(node, HISTORY, body, (CALL_TIMEOUT, CALL_TIMEOUT)).await;
-        schema_evolution::read(&response.map_err(Unavailable)?)
-            .map_err(|_| Unavailable("cannot decode the peer's response".to_owned()))
+        let request = (REQUEST_PREFIX, peer_request);
+        let response = peer_call().call(&self.shards, node, &request, CALL_TIMEOUT);
+        response.await.map_err(|error| Unavailable(error.to_string()))
     }
 
     pub(crate) async fn journal(
@@ -215,5 +221,19 @@ impl Shared {
             Ok(block_list)
         })
         .await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_request_has_the_bare_prefix_and_a_response_has_no_tag() {
+        let request = (REQUEST_PREFIX, PeerRequest::Journal { group: 1, after: 7 });
+        assert_eq!(postcard::to_stdvec(&request).unwrap(), b"\0history\x03\x01\x07");
+        for response in [PeerResponse::Bytes(vec![9]), PeerResponse::Keyframe([9].into())] {
+            assert_eq!(postcard::to_stdvec(&response).unwrap(), [1, 9]);
+        }
     }
 }

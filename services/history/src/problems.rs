@@ -68,6 +68,13 @@ impl Problems {
 }
 
 impl History {
+    /// Returns the writers whose new series this node has recently dropped.
+    #[must_use]
+    pub fn dropped_series(&self) -> Vec<series::Dropped> {
+        let now = self.0.now();
+        [self.0.ledger.dropped.recent(now), self.0.admission.dropped.recent(now)].concat()
+    }
+
     /// Returns the current problems of this node.
     #[must_use]
     pub fn problems(&self) -> Vec<Problem> {

@@ -179,12 +179,12 @@ impl Outbound for ReadRequest {
     }
 
     async fn send(&self, _: &Shared) -> Result<RemoteResponse, Failure> {
-        let mut response = self.request().await.map_err(Failure::Unreachable)?;
+        let mut response = self.request().await.map_err(Failure::unreachable)?;
         let status = response.status().as_u16();
         match read_body(&mut response, self.max_bytes).await {
             Ok(Some(body)) => Ok(RemoteResponse { status, body }),
             Ok(None) => Err(Failure::Final(endpoint::too_long(self.max_bytes))),
-            Err(error) => Err(Failure::Unreachable(describe_chain(error))),
+            Err(error) => Err(Failure::unreachable(describe_chain(error))),
         }
     }
 }

@@ -48,12 +48,12 @@ pub use agents::AgentScrapes;
 use cache::Cache;
 pub(crate) use discovery::{Discovered, Discovery, Failover, Owner};
 pub(crate) use limits::Limits;
-pub use no_targets::NoTargets;
+pub use no_targets::{IncompleteJob, NoTargets};
 pub use preview::PreviewError;
 pub(crate) use protocols::Protocols;
 use relabel::Relabel;
 pub(crate) use request::ScrapeRequest;
-pub(crate) use samples::REPORT_SERIES;
+pub(crate) use samples::{FAILURE_SERIES, REPORT_SERIES};
 use target::{Place, Plan, Target};
 
 const MAX_TARGETS: usize = 20_000;

@@ -26,7 +26,7 @@ const DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub(crate) struct Threads {
     runtime: Mutex<Option<Runtime>>,
-    handle: Handle,
+    pub(crate) handle: Handle,
     pub(crate) stop: CancellationToken,
     tasks: TaskTracker,
     /// Maximum number of concurrent queries, and of writes being decoded.

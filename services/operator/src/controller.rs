@@ -3,9 +3,10 @@
 //! Invariant: a record is read before the list that changes it, and written by compare-and-swap. A node that no longer
 //! runs the source therefore cannot overwrite a newer version.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use model::{ResourceSpec, selector::Selector};
+use parking_lot::Mutex;
 use raft::Shards;
 use serde_json::Value;
 use source_kubernetes::RequestError;
@@ -18,6 +19,7 @@ use crate::{
     cluster::Settings,
     jobs::Jobs,
     object::{Kind, OBJECTS, Object, describe},
+    rejections::{self, ByKind},
     report::{Ignored, Report},
     windows,
 };
@@ -36,6 +38,7 @@ pub(crate) struct Controller<'a> {
     shards: &'a Shards,
     /// The first of the consecutive 404 responses for each kind.
     missing_since: BTreeMap<Kind, Instant>,
+    rejected: Arc<Mutex<ByKind>>,
 }
 
 impl<'a> Controller<'a> {
@@ -46,6 +49,7 @@ impl<'a> Controller<'a> {
             jobs,
             shards: &jobs.clusters.shards,
             missing_since: BTreeMap::new(),
+            rejected: jobs.rejections.add_source(),
         }
     }
 
@@ -61,6 +65,7 @@ impl<'a> Controller<'a> {
         let Some(manifests) = self.list(kind, report).await? else { return Ok(Vec::new()) };
         let exclude = self.settings.exclude.as_ref().and_then(|text| text.parse::<Selector>().ok());
         let mut unlisted = records.clone();
+        let mut rejected = Vec::new();
         for manifest in &manifests {
             let object = Object::new(kind, (&self.source.id, &self.source.name), manifest);
             let key = object.record_name();
@@ -69,7 +74,10 @@ impl<'a> Controller<'a> {
             } else {
                 let has_previous = unlisted.remove(&key).is_some();
                 let reason = self.store(&object, &mut records).await?;
-                reason.map(|reason| (reason, has_previous)).or_else(|| self.jobs.error(&key))
+                let found = reason.map(|reason| (reason, has_previous));
+                found.or_else(|| self.jobs.error(&key)).inspect(|(reason, has_previous)| {
+                    rejected.push(rejections::entry(&object, reason, *has_previous));
+                })
             };
             let name = format!("{}/{}", object.namespace, object.name);
             if let Some((reason, has_previous)) = rejection {
@@ -79,6 +87,7 @@ impl<'a> Controller<'a> {
                 report.without_targets.extend(reasons.map(|reason| (kind, name.clone(), reason)));
             }
         }
+        self.rejected.lock().insert(kind, rejected);
         for (name, record) in unlisted {
             debug!(name, "deleting a custom resource that is no longer listed");
             self.swap(&name, Some(&record), None).await?;

@@ -15,6 +15,7 @@ use crate::{
     cluster::Clusters,
     monitors::{self, credentials},
     object::{Kind, OBJECTS, Object, describe},
+    rejections::Rejections,
 };
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -24,6 +25,7 @@ const MAX_CONCURRENT_BUILDS: usize = 4;
 
 pub(crate) struct Jobs {
     pub(crate) clusters: Arc<Clusters>,
+    pub(crate) rejections: Arc<Rejections>,
     history: History,
     /// By the name of the record.
     monitors: Mutex<BTreeMap<String, Monitor>>,
@@ -39,7 +41,7 @@ struct Monitor {
 
 impl Jobs {
     pub(crate) fn new(clusters: Arc<Clusters>, history: History) -> Self {
-        Self { clusters, history, monitors: Mutex::default() }
+        Self { clusters, rejections: Arc::default(), history, monitors: Mutex::default() }
     }
 
     /// Returns why a stored monitor no longer works on this node, and true if its earlier jobs still run.

@@ -13,6 +13,7 @@ mod jobs;
 mod monitors;
 mod object;
 mod orphans;
+mod rejections;
 mod report;
 mod secrets;
 mod source;
@@ -56,6 +57,12 @@ impl Operator {
         let clusters = Arc::new(Clusters::new(shards, shared));
         let jobs = Arc::new(Jobs::new(Arc::clone(&clusters), history));
         Self { clusters, jobs, kinds, probes: Mutex::default() }
+    }
+
+    /// Adds the objects that this node's sources reject to the list of things that are not in force.
+    pub fn report_to(&self, pager: &pager::Pager) {
+        let rejections = Arc::clone(&self.jobs.rejections);
+        pager.watch_not_in_force(move || rejections.list());
     }
 
     /// Runs the tasks that every node has, until it is dropped.

@@ -37,7 +37,7 @@ pub(crate) struct Ignored {
 }
 
 impl Report {
-    /// An author's mistake leaves the source healthy, so that it pages no administrator.
+    /// An author's mistake leaves the source healthy. `BellwetherNotInForce` reports it.
     pub(crate) fn amend(&self, outcome: Outcome) -> Outcome {
         match (outcome, self.problems.first(), self.ignored.len()) {
             (Outcome::Passed { .. }, Some(problem), _) => Outcome::warning(problem),

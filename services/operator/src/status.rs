@@ -126,7 +126,7 @@ fn has_passed(
 ) -> bool {
     state.changed.0.0 > identity.generation.0
         && state.missed.is_none()
-        && state.health.last_result().is_some_and(|result| result.starts_with("ok"))
+        && state.health.has_passed()
         && checks::decode(object, kinds).is_ok_and(|wanted| wanted == **spec)
 }
 

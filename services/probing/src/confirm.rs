@@ -3,25 +3,26 @@
 //! The leader always tries too, so a check returns to it as soon as its network works again. After the first failure,
 //! the attempts run concurrently and do not delay the page.
 //!
-//! Invariant: a response of the target, good or bad, takes precedence over any connection failure.
+//! Invariant: a response of the target to this node always counts. Another node's response replaces a connection
+//! failure only as [`model::attempt::blame`] decides.
+
+mod evidence;
 
 use std::{pin::pin, sync::Arc};
 
-use actors::Pool;
-use futures_util::{
-    StreamExt,
-    future::{BoxFuture, Either, FutureExt, select},
-    stream::FuturesUnordered,
-};
+use futures_util::future::{BoxFuture, Either, FutureExt, select};
 use kit::{Probe, ProbeResult};
-use model::{NodeId, ResourceId};
+use model::{
+    NodeId, ResourceId,
+    attempt::{Attempt, Side},
+};
 use pager::NodeProblem;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
+use self::evidence::{Evidence, Responses, ask};
 use crate::{
     peers::{Peers, Place, tried_from, with_note},
-    reachability::{is_reached, is_unreachable, outcome_of},
     unreachable_target,
 };
 
@@ -32,17 +33,10 @@ enum State {
     Reached,
     /// This node did not, and all others must try with it next time.
     Suspect,
-    /// Only another node reached it.
+    /// Only another node reached it, and did so steadily.
     Moved(Place),
     /// None of these nodes reached it. The others take turns, to spare the target.
     Down { tried: Vec<Place>, turn: usize },
-}
-
-/// The results of other nodes.
-#[derive(Default)]
-struct Attempts {
-    reached: Option<(Place, ProbeResult)>,
-    failed: Vec<(Place, ProbeResult)>,
 }
 
 /// The probe of a check that any node can run.
@@ -50,11 +44,14 @@ pub(crate) struct ConfirmedProbe {
     local: Arc<dyn Probe>,
     peers: Box<dyn Peers>,
     state: Mutex<State>,
+    /// The attempts of all nodes in the latest slots.
+    recent: Mutex<Vec<Attempt>>,
 }
 
 impl ConfirmedProbe {
     pub(crate) fn new(local: Arc<dyn Probe>, peers: impl Peers) -> Self {
-        Self { local, peers: Box::new(peers), state: Mutex::new(State::Reached) }
+        let state = Mutex::new(State::Reached);
+        Self { local, peers: Box::new(peers), state, recent: Mutex::default() }
     }
 
     /// Returns the other node whose results count, if there is one.
@@ -76,38 +73,41 @@ impl ConfirmedProbe {
         &self,
         previous: State,
         local: BoxFuture<'_, ProbeResult>,
+        evidence: &mut Evidence,
     ) -> (State, ProbeResult) {
         let began = Instant::now();
+        let peers = &*self.peers;
         let asked = self.concurrent_peers(&previous);
-        let (local, mut attempts) = match select(local, pin!(self.ask(&asked))).await {
-            Either::Left((local, _)) if is_reached(&local) => return (State::Reached, local),
+        let (local, responses) = match select(local, pin!(ask(peers, &asked))).await {
+            Either::Left((local, _)) if local.attempt().side() == Side::Target => {
+                (local, Responses::default())
+            }
             Either::Left((local, asking)) => (local, asking.await),
-            Either::Right((attempts, local)) => (local.await, attempts),
+            Either::Right((responses, local)) => (local.await, responses),
         };
-        if is_reached(&local) {
+        let attempt = local.attempt();
+        let reached = evidence.begin(attempt, responses);
+        if attempt.side() == Side::Target {
             return (State::Reached, local);
         }
-        if attempts.reached.is_none() {
-            // A busy node discounts its timeouts, and would hide an outage that drops packets.
-            if !is_unreachable(&local) && !Pool::is_discounted_timeout(&local) {
+        if reached.is_none() {
+            if !attempt.may_depend_on_node() {
                 return (previous, local);
             }
             if let State::Down { tried, turn } = previous
-                && outcome_of(&local).is_some()
+                && attempt.side() == Side::Either
             {
                 let result = with_note(local, &tried_from(&tried));
                 return (State::Down { tried, turn: turn + 1 }, result);
             }
-            let mut remaining = self.peers.others();
-            remaining.retain(|place| !asked.contains(place));
-            if !remaining.is_empty() && self.peers.defers_confirmation(began.elapsed()) {
+            if !evidence.untried(peers).is_empty() && peers.defers_confirmation(began.elapsed()) {
                 return (State::Suspect, local);
             }
-            let further = self.ask(&remaining).await;
-            attempts.reached = further.reached;
-            attempts.failed.extend(further.failed);
         }
-        self.conclude(local, attempts)
+        match evidence.find_witness(peers, reached).await {
+            Some((there, result)) => self.moved(there, result),
+            None => self.failed(local, evidence),
+        }
     }
 
     fn concurrent_peers(&self, previous: &State) -> Vec<Place> {
@@ -122,45 +122,24 @@ impl ConfirmedProbe {
         }
     }
 
-    /// Runs the check on these nodes at once, until one reaches the target.
-    async fn ask(&self, places: &[Place]) -> Attempts {
-        let mut pending = FuturesUnordered::new();
-        for place in places {
-            pending.push(async move { (place.clone(), self.peers.check(place.node).await) });
-        }
-        let mut attempts = Attempts::default();
-        while attempts.reached.is_none()
-            && let Some((place, result)) = pending.next().await
-        {
-            match result {
-                Some(result) if is_reached(&result) => attempts.reached = Some((place, result)),
-                Some(result) if outcome_of(&result).is_some() => {
-                    attempts.failed.push((place, result));
-                }
-                _ => {}
-            }
-        }
-        attempts
+    fn moved(&self, there: Place, result: ProbeResult) -> (State, ProbeResult) {
+        let here = self.peers.here();
+        let here = here.map_or_else(|| "another node".to_owned(), |here| here.to_string());
+        let result = with_note(result, &format!("checked from {there}, unreachable from {here}"));
+        (State::Moved(there), result)
     }
 
-    fn conclude(&self, local: ProbeResult, attempts: Attempts) -> (State, ProbeResult) {
-        let here = self.peers.here();
-        if let Some((there, result)) = attempts.reached {
-            let here = here.map_or_else(|| "another node".to_owned(), |here| here.to_string());
-            let result =
-                with_note(result, &format!("checked from {there}, unreachable from {here}"));
-            return (State::Moved(there), result);
-        }
-        let (mut tried, mut failures): (Vec<_>, Vec<_>) = attempts.failed.into_iter().unzip();
+    fn failed(&self, local: ProbeResult, evidence: &Evidence) -> (State, ProbeResult) {
+        let (mut tried, mut failures): (Vec<_>, Vec<_>) = evidence.failed.iter().cloned().unzip();
         let others = self.peers.others();
         let have_all_failed = tried.len() == others.len();
-        tried.extend(here);
+        tried.extend(self.peers.here());
         if others.is_empty() || tried.is_empty() {
             return (State::Suspect, local);
         }
         let note = tried_from(&tried);
-        if outcome_of(&local).is_none() {
-            // This node has no route, no resolver or no CPU, so only the others can see the outage.
+        if local.attempt().side() == Side::Own {
+            // This node has no route, resolver, free port or CPU, so only the others can see the outage.
             return (State::Suspect, with_note(failures.pop().unwrap_or(local), &note));
         }
         let state = if have_all_failed { State::Down { tried, turn: 0 } } else { State::Suspect };
@@ -176,7 +155,9 @@ impl Probe for ConfirmedProbe {
     fn with_peers<'a>(&'a self, local: BoxFuture<'a, ProbeResult>) -> BoxFuture<'a, ProbeResult> {
         async move {
             let previous = self.state.lock().clone();
-            let (state, result) = self.run_slot(previous, local).await;
+            let mut evidence = Evidence::new(self.recent.lock().clone());
+            let (state, result) = self.run_slot(previous, local, &mut evidence).await;
+            *self.recent.lock() = evidence.recent;
             *self.state.lock() = state;
             result
         }

@@ -5,24 +5,29 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use model::{
-    ResourceId,
+    NodeId, ResourceId,
     cost::{CostQuery, CostReport},
 };
-use raft::{Shards, legacy_calls::COST};
-use serde_json::{Map, Value, json};
+use raft::{PeerCall, Shards, legacy_calls::COST};
+use serde::{Deserialize, Serialize};
 use tokio::{runtime::Handle, sync::Semaphore};
 
 use crate::{
-    Probing, decode, encode,
-    running_probes::{PeerQuery, RunningProbes},
+    Probing,
+    running_probes::{RunningProbes, leader_of},
 };
 
-/// The only key of a request, by which version 0.2.0 recognises the call.
-const KEY: &str = "cost";
+static CALL: PeerCall<Request, CostReport> = PeerCall::json(COST);
 /// Shorter than the deadline of an API request.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(8);
 /// Limits concurrent queries, because a large bill takes about a second of CPU time.
 static QUERY_PERMITS: Semaphore = Semaphore::const_new(2);
+
+#[derive(Serialize, Deserialize)]
+struct Request {
+    /// The first key, by which version 0.2.0 recognises the call.
+    cost: (ResourceId, CostQuery),
+}
 
 impl Probing {
     /// Runs a cost query on the node that runs the source.
@@ -33,34 +38,32 @@ impl Probing {
     ) -> BoxFuture<'static, Result<CostReport, String>> {
         let Self { running, shards, runtime, .. } = self.clone();
         Box::pin(async move {
-            let request = peer_query(&id, &query);
-            let local = query_local(&running, &shards, &runtime, &id, query);
-            request.send_to_leader(&shards, &id, local).await
+            let leader = leader_of(&shards, &id)?;
+            if leader == shards.node_id() {
+                return query_local(&running, &shards, &runtime, &id, query).await;
+            }
+            query_peer(&shards, leader, id, query).await
         })
     }
 }
 
-fn peer_query(id: &ResourceId, query: &CostQuery) -> PeerQuery {
-    PeerQuery { call: COST, body: json!({KEY: (id, query)}), timeout: QUERY_TIMEOUT }
+async fn query_peer(
+    shards: &Shards,
+    node: NodeId,
+    id: ResourceId,
+    query: CostQuery,
+) -> Result<CostReport, String> {
+    let request = Request { cost: (id, query) };
+    CALL.call(shards, node, &request, QUERY_TIMEOUT).await.map_err(|error| error.to_string())
 }
 
 /// Serves the cost queries of other nodes from now on.
 pub(crate) fn register_call(running: &RunningProbes, shards: &Shards) {
     let state = (running.clone(), shards.clone());
-    shards.register_call(COST, state, |(running, shards), body, _| {
-        handle_peer_query(running, shards, body)
+    CALL.register(shards, state, |(running, shards), request, _| async move {
+        let (id, query) = request.cost;
+        query_local(&running, &shards, &Handle::current(), &id, query).await
     });
-}
-
-async fn handle_peer_query(
-    running: RunningProbes,
-    shards: Shards,
-    body: Vec<u8>,
-) -> Result<Vec<u8>, String> {
-    let mut document: Map<String, Value> = decode(&body)?;
-    let query = document.remove(KEY).unwrap_or_default();
-    let (id, cost_query) = serde_json::from_value(query).map_err(|error| error.to_string())?;
-    encode(&query_local(&running, &shards, &Handle::current(), &id, cost_query).await?)
 }
 
 async fn query_local(
@@ -71,7 +74,7 @@ async fn query_local(
     cost_query: CostQuery,
 ) -> Result<CostReport, String> {
     if let Some(node) = running.moved_to(id) {
-        return peer_query(id, &cost_query).send(shards, node).await;
+        return query_peer(shards, node, id.clone(), cost_query).await;
     }
     let source = running.local.get(id).and_then(|probe| probe.source());
     let source = source.ok_or("the source is not running; see `bellwether source list`")?;

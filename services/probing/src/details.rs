@@ -6,17 +6,19 @@ use std::{sync::Arc, time::Duration};
 
 use futures_util::future::BoxFuture;
 use kit::Probe;
-use model::{Owner, ResourceId, ResourceSpec, details::Details};
-use raft::Shards;
-use serde_json::json;
+use model::{NodeId, Owner, ResourceId, ResourceSpec, details::Details};
+use raft::{PeerCall, Shards};
 
 use crate::{
-    Probing, decode, encode, has_details,
-    running_probes::{PeerQuery, RunningProbes},
+    Probing, has_details,
+    running_probes::{RunningProbes, leader_of},
 };
 
-/// The call to the shard's leader. Its request is the resource's id.
-const DETAILS: &str = "check-details";
+/// A call that returns the details of a resource.
+pub(crate) type DetailsCall = PeerCall<ResourceId, Option<Arc<Details>>>;
+
+/// The call to the shard's leader.
+static DETAILS: DetailsCall = PeerCall::json("check-details");
 /// Longer than the leader's own call to a region, and shorter than the deadline of an API request.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -36,8 +38,11 @@ impl Probing {
             if let Some(agent) = &spec.probe_agent {
                 return hub.details(agent, &id).await;
             }
-            let local = query_as_leader(&running, &shards, &id);
-            peer_query(&id).send_to_leader(&shards, &spec.id, local).await
+            let leader = leader_of(&shards, &spec.id)?;
+            if leader == shards.node_id() {
+                return query_as_leader(&running, &shards, &id).await;
+            }
+            query_peer(&shards, leader, &id).await
         })
     }
 }
@@ -58,15 +63,19 @@ pub(crate) fn read(
     if holder == id { probe.details() } else { probe.object_details(id).map(Arc::new) }
 }
 
-fn peer_query(id: &ResourceId) -> PeerQuery {
-    PeerQuery { call: DETAILS, body: json!(id), timeout: QUERY_TIMEOUT }
+async fn query_peer(
+    shards: &Shards,
+    node: NodeId,
+    id: &ResourceId,
+) -> Result<Option<Arc<Details>>, String> {
+    DETAILS.call(shards, node, id, QUERY_TIMEOUT).await.map_err(|error| error.to_string())
 }
 
 /// Serves the queries of other nodes from now on.
 pub(crate) fn register_call(running: &RunningProbes, shards: &Shards) {
     let state = (running.clone(), shards.clone());
-    shards.register_call(DETAILS, state, |(running, shards), body, _| async move {
-        encode(&query_as_leader(&running, &shards, &decode(&body)?).await?)
+    DETAILS.register(shards, state, |(running, shards), id, _| async move {
+        query_as_leader(&running, &shards, &id).await
     });
 }
 
@@ -78,7 +87,7 @@ async fn query_as_leader(
     let source = source_of(shards, id);
     let holder = source.as_ref().map_or(id, |source| &source.id);
     if let Some(node) = running.moved_to(holder) {
-        return peer_query(id).send(shards, node).await;
+        return query_peer(shards, node, id).await;
     }
     if let Some(probe) = running.pinned.get(id) {
         return probe.query_details(id).await;

@@ -30,7 +30,6 @@ use hub::Hub;
 use model::{CheckSpec, Kinds};
 use pager::{NodeProblem, Pager};
 use raft::Shards;
-use serde::{Serialize, de::DeserializeOwned};
 use tokio::runtime::Handle;
 
 pub use factory::ExtendProbe;
@@ -79,12 +78,10 @@ pub struct LocalNode {
 #[must_use]
 pub fn unreachable_target(node: &str, region: &str, target: String) -> NodeProblem {
     let (kind, name) = if region.is_empty() { ("node", node) } else { ("region", region) };
-    NodeProblem {
-        alert: "BellwetherTargetsUnreachable".to_owned(),
-        labels: [("region".to_owned(), name.to_owned())].into(),
-        summary: format!("the {kind} {name} cannot reach targets that other nodes reach"),
-        subjects: vec![target],
-    }
+    let summary = format!("the {kind} {name} cannot reach targets that other nodes reach");
+    NodeProblem::new(alerts::OwnProblem::TargetsUnreachable, summary)
+        .with_label("region", name)
+        .with_subjects([target])
 }
 
 /// Returns true if a check's probe holds details between runs.
@@ -94,12 +91,4 @@ fn has_details(kinds: Kinds, check: &CheckSpec) -> bool {
 
 fn is_source(kinds: Kinds, check: &CheckSpec) -> bool {
     kinds.of(check).is_some_and(|kind| kind.is_source)
-}
-
-fn decode<T: DeserializeOwned>(body: &[u8]) -> Result<T, String> {
-    serde_json::from_slice(body).map_err(|error| error.to_string())
-}
-
-fn encode(response: &impl Serialize) -> Result<Vec<u8>, String> {
-    serde_json::to_vec(response).map_err(|error| error.to_string())
 }

@@ -19,7 +19,7 @@ use tokio_util::sync::DropGuard;
 
 use crate::{
     peers::{Peers, Place, tried_from, with_note},
-    reachability::{is_unreachable, outcome_of},
+    reachability::outcome_of,
     unreachable_target,
 };
 
@@ -226,7 +226,8 @@ impl MovingSource {
 
 /// Returns true if the source reaches nothing. One that only misses a part, such as one cloud region, stays.
 fn is_disconnected(result: &ProbeResult) -> bool {
-    reaches_api(result) == Some(false) || (is_unreachable(result) && is_total_failure(result))
+    reaches_api(result) == Some(false)
+        || (result.attempt().may_depend_on_node() && is_total_failure(result))
 }
 
 fn misses_targets(result: &ProbeResult) -> bool {

@@ -13,17 +13,19 @@ use model::{
     ids::{Generation, Incarnation},
     outcome::{MAX_REASON, sanitize},
 };
-use raft::{NodeDescription, Shards};
+use raft::{NodeDescription, PeerCall, Shards};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 use tracing::debug;
 
 use crate::{
-    cache::ProbeCache, decode, encode, feeding::FeedingProbe, is_source,
-    reachability::is_node_local,
+    cache::ProbeCache,
+    feeding::FeedingProbe,
+    is_source,
+    reachability::{from_peer, is_node_local},
 };
 
-const PEER_CHECK: &str = "peer-check";
+static PEER_CHECK: PeerCall<Request, ProbeResult> = PeerCall::json("peer-check");
 /// The time allowed for a request and its response in transit, also through a relay.
 pub(crate) const TRANSIT_ALLOWANCE: Duration = Duration::from_secs(1);
 /// Bounds the extra load on a target that no node reaches.
@@ -137,10 +139,13 @@ impl Peers for Members {
             let row = self.shards.local_resource(&self.id)?;
             debug!(resource = %self.id, %node, "running the check on another node");
             let version = (row.identity.incarnation, row.identity.generation);
-            let body = encode(&Request { id: self.id.clone(), version }).ok()?;
+            let request = Request { id: self.id.clone(), version };
             let timeout = row.spec.timeout.as_duration();
-            let limits = (timeout, timeout + TRANSIT_ALLOWANCE);
-            decode(&self.shards.call_node(node, PEER_CHECK, body, limits).await.ok()?).ok()
+            PEER_CHECK
+                .call_with_transit(&self.shards, node, &request, timeout, TRANSIT_ALLOWANCE)
+                .await
+                .ok()
+                .map(from_peer)
         }
         .boxed()
     }
@@ -172,8 +177,8 @@ pub(crate) struct PeerCheckRunner {
 impl PeerCheckRunner {
     pub(crate) fn register(self) {
         let shards = self.shards.clone();
-        shards.register_call(PEER_CHECK, Arc::new(self), |runner, body, _| async move {
-            encode(&runner.run(decode(&body)?).await?)
+        PEER_CHECK.register(&shards, Arc::new(self), |runner, request, _| async move {
+            runner.run(request).await
         });
     }
 
@@ -196,6 +201,7 @@ impl PeerCheckRunner {
             Arc::new(FeedingProbe::new(self.shards.clone(), id.clone(), probe))
         });
         let latest_start = Instant::now() + TRANSIT_ALLOWANCE / 2;
-        Ok(self.pool.run(probe, row.spec.timeout.as_duration(), latest_start).await)
+        let result = self.pool.run(probe, row.spec.timeout.as_duration(), latest_start).await;
+        Ok(result.with_own_attempt())
     }
 }

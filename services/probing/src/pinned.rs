@@ -11,12 +11,12 @@ use model::{
     CheckSpec, Miss, NodeId, ResourceId, ResourceSpec, ResourceType, check::RunsOn,
     details::Details, outcome::sanitize, spec::Origin,
 };
-use raft::{Shards, legacy_calls::HOST_CHECK};
+use raft::{PeerCall, Shards, legacy_calls::HOST_CHECK};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use crate::{cache::ProbeCache, decode, encode, running_probes::PeerQuery};
+use crate::{cache::ProbeCache, details::DetailsCall};
 
 /// The kinds that only read the state of their machine. The node's own file decides which logs those are.
 const PINNED_KINDS: [&str; 5] = ["host", "systemd", "process", "ports", "log"];
@@ -28,21 +28,22 @@ const THRESHOLDS: &str = "thresholds";
 /// Likewise, the keys with the labels and `failures`, which decide what a `log` check may read and how long it reports it.
 const LABELS: &str = "labels";
 const FAILURES: &str = "failures";
-/// The call that returns the details of a pinned check. Its request is the resource's id.
-const PINNED_DETAILS: &str = "host-check-details";
+static CHECK: PeerCall<Value, ProbeResult> = PeerCall::json(HOST_CHECK);
+/// The call that returns the details of a pinned check.
+static PINNED_DETAILS: DetailsCall = PeerCall::json("host-check-details");
 const DETAILS_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Runs the checks of this node's machine for other nodes from now on.
 pub(crate) fn register_calls(shards: &Shards, probes: &Arc<Probes>, local_node: &str) {
     let cache = ProbeCache::start();
     let state = (Arc::clone(probes), Arc::clone(&cache), local_node.to_owned());
-    shards.register_call(HOST_CHECK, state, |(probes, cache, name), body, deadline| async move {
-        let spec = decode_spec(&name, &decode(&body)?)?;
+    CHECK.register(shards, state, |(probes, cache, name), request, deadline| async move {
+        let spec = decode_spec(&name, &request)?;
         let probe = cache.get_or_build(&spec, Instant::now(), || probes.build(&spec, Origin::Api));
-        encode(&probe.run(deadline).await)
+        Ok(probe.run(deadline).await)
     });
-    shards.register_call(PINNED_DETAILS, cache, |cache, body, _| async move {
-        encode(&cache.get(&decode(&body)?).and_then(|probe| probe.details()))
+    PINNED_DETAILS.register(shards, cache, |cache, id, _| async move {
+        Ok(cache.get(&id).and_then(|probe| probe.details()))
     });
 }
 
@@ -77,13 +78,12 @@ pub(crate) fn decode_spec(local_node: &str, document: &Value) -> Result<Resource
 pub(crate) struct PinnedProbe {
     shards: Shards,
     node: String,
-    payload: Vec<u8>,
+    spec: ResourceSpec,
 }
 
 impl PinnedProbe {
     pub(crate) fn new(shards: &Shards, node: &str, spec: &ResourceSpec) -> Self {
-        let payload = encode_spec(spec).to_string().into_bytes();
-        Self { shards: shards.clone(), node: node.to_owned(), payload }
+        Self { shards: shards.clone(), node: node.to_owned(), spec: spec.clone() }
     }
 
     /// Fetches the details from the node that runs the check.
@@ -91,8 +91,8 @@ impl PinnedProbe {
         &self,
         id: &ResourceId,
     ) -> Result<Option<Arc<Details>>, String> {
-        let query = PeerQuery { call: PINNED_DETAILS, body: json!(id), timeout: DETAILS_TIMEOUT };
-        query.send(&self.shards, self.node_id()?).await
+        let call = PINNED_DETAILS.call(&self.shards, self.node_id()?, id, DETAILS_TIMEOUT);
+        call.await.map_err(|error| error.to_string())
     }
 
     fn node_id(&self) -> Result<NodeId, &'static str> {
@@ -100,9 +100,17 @@ impl PinnedProbe {
     }
 
     async fn call(&self, within: Duration) -> Result<ProbeResult, String> {
+        let node = self.node_id()?;
         // A tenth of the time is left for the response to arrive.
-        let (node, limits) = (self.node_id()?, (within * 9 / 10, within));
-        decode(&self.shards.call_node(node, HOST_CHECK, self.payload.clone(), limits).await?)
+        let transit = within / 10;
+        let call = CHECK.call_with_transit(
+            &self.shards,
+            node,
+            &encode_spec(&self.spec),
+            within - transit,
+            transit,
+        );
+        call.await.map_err(|error| error.to_string())
     }
 }
 

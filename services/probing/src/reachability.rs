@@ -1,56 +1,24 @@
 //! Decides which checks and results another node could see differently.
 
 use kit::ProbeResult;
-use model::{CheckSpec, Miss, Outcome};
+use model::{CheckSpec, Outcome, legacy_text};
 
-/// The words in which checks and sources report that they did not reach their target. A reason that merely quotes one
-/// costs a second attempt.
-const CONNECTION_FAILURES: [&str; 17] = [
-    "timed out",
-    "while connecting",
-    "connection refused",
-    "connection reset",
-    "connection closed",
-    "cannot connect",
-    "cannot reach",
-    "cannot resolve",
-    "unreachable",
-    "no route",
-    "no reply",
-    "no response",
-    "not respond",
-    "packet loss",
-    "requests were lost",
-    "nxdomain",
-    "has no address",
-];
 /// The keys of a check that name its target.
 const TARGET_KEYS: [&str; 5] = ["url", "address", "host", "server", "socket"];
 
 pub(crate) fn outcome_of(result: &ProbeResult) -> Option<&Outcome> {
-    match result {
-        ProbeResult::Concluded { outcome, .. } | ProbeResult::Diagnosed { outcome, .. } => {
-            Some(outcome)
+    result.measured().map(|(outcome, _)| outcome)
+}
+
+/// Completes a result from another node. A failure without facts is from version 0.4.0, which sends no attempt.
+pub(crate) fn from_peer(result: ProbeResult) -> ProbeResult {
+    let attempt = match result.measured() {
+        Some((Outcome::Failed { reason, .. }, metrics)) if metrics.facts.is_none() => {
+            legacy_text::attempts::of_check(reason)
         }
-        ProbeResult::Missed { .. } => None,
-    }
-}
-
-/// Returns true if the network of the node that ran the check may be at fault.
-pub(crate) fn is_unreachable(result: &ProbeResult) -> bool {
-    if let ProbeResult::Missed { reason, .. } = result {
-        // A local firewall that rejects a connection causes `Permission`.
-        return matches!(reason, Miss::Resolver | Miss::NoRoute | Miss::Permission);
-    }
-    let Some(Outcome::Failed { reason, .. }) = outcome_of(result) else { return false };
-    let reason = reason.to_lowercase();
-    // A host name may have resolved to this machine.
-    CONNECTION_FAILURES.iter().any(|words| reason.contains(words)) && !names_own_machine(&reason)
-}
-
-/// Returns true if the target responded, whether or not it passed the check.
-pub(crate) fn is_reached(result: &ProbeResult) -> bool {
-    outcome_of(result).is_some() && !is_unreachable(result)
+        _ => return result,
+    };
+    result.with_attempt(attempt)
 }
 
 /// Returns true if the same check would have another target on another node.
@@ -60,54 +28,29 @@ pub(crate) fn is_node_local(check: &CheckSpec) -> bool {
     targets.any(|target| {
         let after_scheme = target.split_once("://").map_or(target, |(_, rest)| rest);
         let authority = after_scheme.split(['/', '?']).next().unwrap_or_default();
+        let host = authority.rsplit('@').next().unwrap_or_default();
         // The path of a Unix socket has no authority.
-        authority.is_empty() || names_own_machine(&authority.to_lowercase())
-    })
-}
-
-fn names_own_machine(text: &str) -> bool {
-    let words = text.split([' ', '/', '@', '(', ')', ',', ';']);
-    words.map(|word| word.trim_end_matches(':')).any(|word| {
-        let without_port = word.rsplit_once(':').map_or(word, |(host, _)| host);
-        client::is_node_local(word) || client::is_node_local(without_port)
+        authority.is_empty() || client::is_local_peer(&host.to_lowercase())
     })
 }
 
 #[cfg(test)]
 mod tests {
-    use std::io::{Error, ErrorKind};
-
-    use client::{Phase, ProbeError};
-    use model::{Metrics, check::RunsOn};
+    use model::{Metrics, attempt::Side, check::RunsOn};
     use serde_json::json;
 
     use super::*;
 
-    fn needs_second_node(error: ProbeError) -> bool {
-        is_unreachable(&kit::conclude(Err(error), Metrics::default()))
-    }
-
     #[test]
-    fn socket_errors_need_a_second_node_and_responses_do_not() {
-        for kind in [
-            ErrorKind::ConnectionRefused,
-            ErrorKind::ConnectionReset,
-            ErrorKind::UnexpectedEof,
-            ErrorKind::TimedOut,
-            ErrorKind::HostUnreachable,
-            ErrorKind::NetworkUnreachable,
-            ErrorKind::PermissionDenied,
-        ] {
-            let error = ProbeError::io(&Error::from(kind), Phase::Waiting, "192.0.2.1:80");
-            assert!(needs_second_node(error), "{kind:?}");
-        }
-        for error in [
-            ProbeError::failed("GET http://shop.example/ returned 504 Gateway Timeout"),
-            ProbeError::timed_out(Phase::Connecting, "127.0.1.1:80"),
-            ProbeError::missed(Miss::Overload, "timed out"),
-        ] {
-            assert!(!needs_second_node(error.clone()), "{error:?}");
-        }
+    fn only_the_words_of_an_old_node_are_read() {
+        let outcome = Outcome::critical(r#"$.database is "unreachable", expected "ok""#);
+        let side = |sent: ProbeResult| {
+            let received = serde_json::from_value(serde_json::to_value(sent).unwrap()).unwrap();
+            from_peer(received).attempt().side()
+        };
+        let without_facts = ProbeResult::Concluded { outcome, metrics: Metrics::default() };
+        assert_eq!(side(without_facts.clone().with_own_attempt()), Side::Target);
+        assert_eq!(side(without_facts), Side::Either);
     }
 
     #[test]

@@ -20,17 +20,22 @@ use model::{
     outcome::sanitize,
     spec::{Defaults, Origin, SpecDecoder},
 };
-use raft::{Shards, legacy_calls::REGION_CHECK};
+use raft::{PeerCall, Shards, legacy_calls::REGION_CHECK};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use crate::{
-    LocalNode, cache::ProbeCache, decode, details, encode, feeding::FeedingProbe, has_details,
-    is_source, running_probes::PeerQuery,
+    LocalNode,
+    cache::ProbeCache,
+    details::{self, DetailsCall},
+    feeding::FeedingProbe,
+    has_details, is_source,
+    reachability::from_peer,
 };
 
-/// The call that returns the details of a check that a node runs for another region. Its request is the resource's id.
-const REGION_DETAILS: &str = "region-check-details";
+static CHECK: PeerCall<Value, ProbeResult> = PeerCall::json(REGION_CHECK);
+/// The call that returns the details of a check that a node runs for another region.
+static REGION_DETAILS: DetailsCall = PeerCall::json("region-check-details");
 const DETAILS_TIMEOUT: Duration = Duration::from_secs(3);
 /// The only key of a request, by which version 0.2.0 recognises the call.
 pub(crate) const DECLARED: &str = "declared";
@@ -41,7 +46,7 @@ const TRANSIT_ALLOWANCE: Duration = Duration::from_millis(500);
 pub(crate) struct RegionProbe {
     shards: Shards,
     region: String,
-    payload: Vec<u8>,
+    spec: ResourceSpec,
     /// The index of the node to try first. Resources are spread over the nodes, and move on when their node fails to
     /// respond.
     first: AtomicUsize,
@@ -49,14 +54,13 @@ pub(crate) struct RegionProbe {
 
 impl RegionProbe {
     pub(crate) fn new(shards: &Shards, region: &str, spec: &ResourceSpec) -> Self {
-        let payload = json!({ DECLARED: spec.to_json() }).to_string().into_bytes();
         let first = spec
             .id
             .as_str()
             .bytes()
             .fold(0_usize, |sum, byte| sum.wrapping_mul(31).wrapping_add(usize::from(byte)));
         let (region, first) = (region.to_owned(), AtomicUsize::new(first));
-        Self { shards: shards.clone(), region, payload, first }
+        Self { shards: shards.clone(), region, spec: spec.clone(), first }
     }
 
     /// Fetches the details from the node that currently runs the check.
@@ -65,8 +69,9 @@ impl RegionProbe {
         id: &ResourceId,
     ) -> Result<Option<Arc<Details>>, String> {
         let nodes = self.shards.region(&self.region)?;
-        let query = PeerQuery { call: REGION_DETAILS, body: json!(id), timeout: DETAILS_TIMEOUT };
-        query.send(&self.shards, nodes[self.first.load(Relaxed) % nodes.len()]).await
+        let node = nodes[self.first.load(Relaxed) % nodes.len()];
+        let call = REGION_DETAILS.call(&self.shards, node, id, DETAILS_TIMEOUT);
+        call.await.map_err(|error| error.to_string())
     }
 
     async fn call_region(&self, deadline: Instant) -> Result<ProbeResult, String> {
@@ -78,6 +83,11 @@ impl RegionProbe {
             let index = self.first.load(Relaxed);
             let within = deadline.saturating_duration_since(Instant::now());
             match self.call_one(nodes[index % nodes.len()], within).await {
+                // A node that keeps stalling would hide a target that hangs.
+                Some(missed @ ProbeResult::Missed { reason: Miss::Overload, .. }) => {
+                    self.first.store(index.wrapping_add(1), Relaxed);
+                    return Ok(missed);
+                }
                 Some(result) => return Ok(result),
                 None => self.first.store(index.wrapping_add(1), Relaxed),
             }
@@ -90,13 +100,9 @@ impl RegionProbe {
     }
 
     async fn call_one(&self, node: NodeId, within: Duration) -> Option<ProbeResult> {
-        let call = self.shards.call_node(
-            node,
-            REGION_CHECK,
-            self.payload.clone(),
-            (within, within + TRANSIT_ALLOWANCE),
-        );
-        serde_json::from_slice(&call.await.ok()?).ok()
+        let request = json!({ DECLARED: self.spec.to_json() });
+        let call = CHECK.call_with_transit(&self.shards, node, &request, within, TRANSIT_ALLOWANCE);
+        call.await.ok().map(from_peer)
     }
 }
 
@@ -130,18 +136,13 @@ impl RegionCheckRunner {
     /// Runs checks and sources for other nodes from now on.
     pub(crate) fn serve(self, shards: &Shards) -> Arc<Self> {
         let runner = Arc::new(Self { shards: Some(shards.clone()), ..self });
-        shards.register_call(
-            REGION_CHECK,
-            Arc::clone(&runner),
-            |runner, body, deadline| async move {
-                encode(&runner.run_check(&decode(&body)?, deadline).await)
-            },
-        );
-        shards.register_call(REGION_DETAILS, Arc::clone(&runner), |runner, body, _| async move {
-            let id = decode(&body)?;
+        CHECK.register(shards, Arc::clone(&runner), |runner, request, deadline| async move {
+            Ok(runner.run_check(&request, deadline).await.with_own_attempt())
+        });
+        REGION_DETAILS.register(shards, Arc::clone(&runner), |runner, id, _| async move {
             let source = runner.shards.as_ref().and_then(|shards| details::source_of(shards, &id));
             let holder = source.as_ref().map_or(&id, |source| &source.id);
-            encode(&runner.cache.get(holder).and_then(|probe| details::read(&*probe, holder, &id)))
+            Ok(runner.cache.get(holder).and_then(|probe| details::read(&*probe, holder, &id)))
         });
         runner
     }

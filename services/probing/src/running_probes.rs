@@ -4,7 +4,6 @@
 use std::{
     collections::HashMap,
     sync::{Arc, Weak},
-    time::Duration,
 };
 
 use kit::Probe;
@@ -12,12 +11,9 @@ use model::{NodeId, ResourceId};
 use pager::NodeProblem;
 use parking_lot::Mutex;
 use raft::Shards;
-use serde::de::DeserializeOwned;
-use serde_json::Value;
 
 use crate::{
-    confirm::ConfirmedProbe, decode, moving_source::MovingSource, pinned::PinnedProbe,
-    region::RegionProbe,
+    confirm::ConfirmedProbe, moving_source::MovingSource, pinned::PinnedProbe, region::RegionProbe,
 };
 
 /// The probes of this node's actors that can be queried.
@@ -87,38 +83,11 @@ impl<P: ?Sized> Registry<P> {
     }
 }
 
-/// A JSON request to a handler on another node.
-pub(crate) struct PeerQuery {
-    /// The name under which the handler is registered.
-    pub(crate) call: &'static str,
-    pub(crate) body: Value,
-    pub(crate) timeout: Duration,
-}
-
-impl PeerQuery {
-    pub(crate) async fn send<T: DeserializeOwned>(
-        self,
-        shards: &Shards,
-        node: NodeId,
-    ) -> Result<T, String> {
-        let body = self.body.to_string().into_bytes();
-        decode(&shards.call_node(node, self.call, body, (self.timeout, self.timeout)).await?)
-    }
-
-    /// Sends the query to the leader of a resource's shard, or awaits `local` if that is this node.
-    pub(crate) async fn send_to_leader<T: DeserializeOwned>(
-        self,
-        shards: &Shards,
-        id: &ResourceId,
-        local: impl Future<Output = Result<T, String>>,
-    ) -> Result<T, String> {
-        let shard = shards.shard_of(id);
-        let status = shards.status().into_iter().find(|status| status.shard == shard);
-        match status.and_then(|status| status.leader).ok_or("its shard has no leader")? {
-            node if node == shards.node_id() => local.await,
-            node => self.send(shards, node).await,
-        }
-    }
+/// Returns the leader of a resource's shard.
+pub(crate) fn leader_of(shards: &Shards, id: &ResourceId) -> Result<NodeId, &'static str> {
+    let shard = shards.shard_of(id);
+    let status = shards.status().into_iter().find(|status| status.shard == shard);
+    status.and_then(|status| status.leader).ok_or("its shard has no leader")
 }
 
 #[cfg(test)]

@@ -8,17 +8,16 @@ use kit::{
     source::{Confirmation, Confirmed},
 };
 use model::{Kinds, NodeId, ResourceId};
-use raft::Shards;
+use raft::{PeerCall, Shards};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
 use crate::{
     cache::ProbeCache,
-    decode, encode,
     peers::{Members, Peers, TRANSIT_ALLOWANCE, is_movable, tried_from},
 };
 
-const CALL: &str = "source-reaches";
+static CALL: PeerCall<Request, bool> = PeerCall::json("source-reaches");
 /// Sources raise a shorter timeout to this.
 const MIN_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -59,21 +58,21 @@ impl Confirmation for Members {
 impl Members {
     async fn ask(&self, node: NodeId, target: &str) -> Option<bool> {
         let row = self.shards.local_resource(&self.id)?;
-        let body = encode(&Request { source: self.id.clone(), target: target.to_owned() }).ok()?;
+        let request = Request { source: self.id.clone(), target: target.to_owned() };
         let timeout = row.spec.timeout.as_duration().max(MIN_TIMEOUT) + TRANSIT_ALLOWANCE;
-        decode(&self.shards.call_node(node, CALL, body, (timeout, timeout)).await.ok()?).ok()
+        CALL.call(&self.shards, node, &request, timeout).await.ok()
     }
 }
 
 /// Serves other nodes from now on. A source polls each target in one task, which bounds the calls in flight.
 pub(crate) fn register_call(shards: &Shards, probes: &Arc<Probes>, kinds: Kinds) {
     let state = (shards.clone(), Arc::clone(probes), ProbeCache::start());
-    shards.register_call(CALL, state, move |(shards, probes, cache), body, _| async move {
-        let Request { source, target } = decode(&body)?;
+    CALL.register(shards, state, move |(shards, probes, cache), request, _| async move {
+        let Request { source, target } = request;
         let row = shards.local_resource(&source).filter(|row| is_movable(kinds, &row.spec));
         let row = row.ok_or("this node does not run that source for others")?;
         let build = || probes.build(&row.spec, row.identity.owner.origin());
         let source = cache.get_or_build(&row.spec, Instant::now(), build).source();
-        encode(&source.ok_or("this node cannot run that source")?.reaches(&target).await)
+        Ok(source.ok_or("this node cannot run that source")?.reaches(&target).await)
     });
 }

@@ -9,17 +9,17 @@ use actors::Pool;
 use futures_util::future::BoxFuture;
 use kit::{ProbeResult, Probes};
 use model::{Metrics, Miss, NodeId, Outcome, ResourceSpec, spec::Origin};
-use raft::Shards;
+use raft::{PeerCall, Shards};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use crate::{
-    LocalNode, Probing, decode, encode, pinned,
+    LocalNode, Probing, pinned,
     region::{DECLARED, RegionCheckRunner},
 };
 
 /// The call that runs a test. Its request is that of a region check or of a pinned check.
-const TEST_CHECK: &str = "check-test";
+static TEST_CHECK: PeerCall<Value, ProbeResult> = PeerCall::json("check-test");
 const MAX_CONCURRENT_TESTS: usize = 8;
 const QUEUE_TIMEOUT: Duration = Duration::from_millis(500);
 const TRANSIT_ALLOWANCE: Duration = Duration::from_secs(1);
@@ -43,22 +43,13 @@ impl Probing {
         let region = RegionCheckRunner::new(Arc::clone(&probes), own.clone(), pool.clone());
         let runner =
             Arc::new(TestRunner { shards: shards.clone(), probes, pool, region, own: own.clone() });
-        shards.register_call(
-            TEST_CHECK,
-            Arc::clone(&runner),
-            |runner, body, deadline| async move {
-                let request: Value = decode(&body)?;
-                let spec = match request.get(DECLARED) {
-                    Some(_) => runner.region.decode_spec(&request)?,
-                    None => pinned::decode_spec(&runner.own.name, &request)?,
-                };
-                encode(
-                    &runner
-                        .run_here(&spec, deadline.saturating_duration_since(Instant::now()))
-                        .await,
-                )
-            },
-        );
+        TEST_CHECK.register(shards, Arc::clone(&runner), |runner, request, deadline| async move {
+            let spec = match request.get(DECLARED) {
+                Some(_) => runner.region.decode_spec(&request)?,
+                None => pinned::decode_spec(&runner.own.name, &request)?,
+            };
+            Ok(runner.run_here(&spec, deadline.saturating_duration_since(Instant::now())).await)
+        });
         runner
     }
 }
@@ -87,9 +78,9 @@ impl TestRunner {
         let Some((node, request)) = self.delegate(spec)? else {
             return Ok(self.run_here(spec, timeout).await);
         };
-        let limits = (timeout, timeout + TRANSIT_ALLOWANCE);
-        let response = self.shards.call_node(node, TEST_CHECK, encode(&request)?, limits).await;
-        decode(&response.map_err(|reason| format!("the check's node cannot test it: {reason}"))?)
+        let call =
+            TEST_CHECK.call_with_transit(&self.shards, node, &request, timeout, TRANSIT_ALLOWANCE);
+        call.await.map_err(|reason| format!("the check's node cannot test it: {reason}"))
     }
 
     /// Returns the other node that has to run the check, with the request for it.

@@ -1,10 +1,13 @@
 //! Checks and sources on a simulated cluster, whose leader is n0.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::VecDeque, sync::Arc, time::Duration};
 
+use client::{Phase, ProbeError};
 use futures_util::future::{BoxFuture, FutureExt};
 use kit::{CheckKind, Idle, Probe, ProbeResult, descriptions};
-use model::{Kinds, Metrics, Miss, NodeId, Outcome, ResourceId, kind::Kind};
+use model::{
+    Kinds, Metrics, Millis, Miss, NodeId, Outcome, ResourceId, attempt::Timing, kind::Kind,
+};
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
@@ -15,7 +18,7 @@ use crate::{
     peers::{Peers, Place, with_note},
     reachability::outcome_of,
 };
-use Sees::{Dead, Error, NoRoute, Part, Stall, Timeout, Up};
+use Sees::{Balancer, Dead, Error, NoPort, NoRoute, Part, Stall, Timeout, Up};
 
 pub(crate) const CHECKS: &[CheckKind] = &[
     checks::host::KIND,
@@ -29,6 +32,7 @@ const DESCRIPTIONS: [Kind; CHECKS.len()] = descriptions(CHECKS);
 pub(crate) const KINDS: Kinds = Kinds::new(&DESCRIPTIONS);
 
 const TIMEOUT: Duration = Duration::from_secs(3);
+const TARGET: &str = "192.0.2.1:80";
 const FROM_ALL: &str = "timed out; tried from n0 (eu), n1 (us), n2 (ap)";
 
 /// The result of a node's attempt.
@@ -38,7 +42,10 @@ enum Sees {
     Error,
     Timeout,
     NoRoute,
+    NoPort,
     Stall,
+    /// The next backend of a balancer that all nodes share.
+    Balancer,
     /// A source misses targets that other nodes reach.
     Part,
     Dead,
@@ -49,6 +56,8 @@ struct Cluster {
     nodes: Arc<Mutex<Vec<Sees>>>,
     attempts: Arc<Mutex<usize>>,
     defers: bool,
+    /// For each backend in turn, true if it is up.
+    backends: Arc<Mutex<VecDeque<bool>>>,
 }
 
 fn place(index: usize) -> Place {
@@ -71,17 +80,32 @@ impl Peers for Cluster {
             let sees = self.nodes.lock()[usize::try_from(node.0).unwrap()];
             let outcome = match sees {
                 Up => Outcome::passed(),
-                Error => Outcome::critical("status 500"),
-                Timeout => sleep(TIMEOUT).map(|()| Outcome::critical("timed out")).await,
-                NoRoute => {
-                    return Some(ProbeResult::Missed {
-                        reason: Miss::NoRoute,
-                        detail: String::new(),
-                    });
+                Error => Outcome::critical("status 500: the database is unreachable"),
+                Timeout => return Some(sleep(TIMEOUT).map(|()| timed_out()).await),
+                NoRoute | NoPort => {
+                    let reason =
+                        if matches!(sees, NoRoute) { Miss::NoRoute } else { Miss::Resources };
+                    return Some(ProbeResult::Missed { reason, detail: String::new() });
                 }
                 Stall => {
-                    let detail = "this node stalled for 400 of the probe's 3000 ms".to_owned();
-                    return Some(ProbeResult::Missed { reason: Miss::Overload, detail });
+                    let timeout = Millis::of(TIMEOUT);
+                    let timing = Timing {
+                        timeout,
+                        extension: Millis(0),
+                        took: timeout,
+                        stalled: Millis(400),
+                    };
+                    return Some(timed_out().timed(timing));
+                }
+                Balancer => {
+                    let mut backends = self.backends.lock();
+                    let is_up = backends[0];
+                    backends.rotate_left(1);
+                    if !is_up {
+                        let closed = ProbeError::closed(Phase::Waiting, TARGET);
+                        return Some(connection_failure(closed, "reset"));
+                    }
+                    Outcome::passed()
                 }
                 Part => {
                     let metrics = Metrics::default().with(kit::source::REACHED_ELSEWHERE, 1.0);
@@ -108,6 +132,14 @@ impl Cluster {
     }
 }
 
+fn connection_failure(error: ProbeError, reason: &str) -> ProbeResult {
+    kit::conclude(Err(error.map_reason(|_| reason.to_owned())), Metrics::default())
+}
+
+fn timed_out() -> ProbeResult {
+    connection_failure(ProbeError::timed_out(Phase::Waiting, TARGET), "timed out")
+}
+
 fn unused() -> Arc<dyn Probe> {
     Arc::new(Idle { reason: Miss::NoProber, detail: String::new() })
 }
@@ -126,12 +158,16 @@ async fn semantics_21_a_connection_failure_counts_only_if_no_node_reaches_the_ta
         (&[Timeout, Timeout, Up][..], passed("checked from n2 (ap), unreachable from n0 (eu)")),
         (
             &[NoRoute, Error, Dead],
-            failed("status 500; checked from n1 (us), unreachable from n0 (eu)"),
+            failed(
+                "status 500: the database is unreachable; checked from n1 (us), unreachable from n0 (eu)",
+            ),
         ),
-        (&[Error, Up, Up], failed("status 500")),
+        (&[Error, Up, Up], failed("status 500: the database is unreachable")),
         (&[Timeout, Timeout, Timeout], failed(FROM_ALL)),
         (&[NoRoute, Timeout, Timeout], failed(FROM_ALL)),
         (&[Stall, Timeout, Timeout], failed(FROM_ALL)),
+        (&[NoPort, Timeout, Up], passed("checked from n2 (ap), unreachable from n0 (eu)")),
+        (&[NoPort, Timeout, Timeout], failed(FROM_ALL)),
         (&[Timeout, Dead, Dead], failed("timed out; tried from n0 (eu)")),
         (&[NoRoute, NoRoute, Dead], None),
         (&[Timeout], failed("timed out")),
@@ -172,6 +208,36 @@ async fn confirmation_within_the_retries_takes_no_time_and_few_attempts() {
     }
     assert_eq!(began.elapsed(), 3 * TIMEOUT);
     assert!(cluster.slot(&probe, &[Timeout, Timeout, Up]).await.unwrap().is_passed());
+}
+
+#[tokio::test(start_paused = true)]
+async fn semantics_21_a_balancer_with_dead_backends_fails_as_it_does_from_one_node() {
+    for (leader, backends) in [
+        (Balancer, &[false, false, true][..]),
+        (Balancer, &[false, false, true, true]),
+        (Balancer, &[false, false, false, true, true]),
+        (NoPort, &[false, false, true]),
+    ] {
+        let cluster = Cluster::default();
+        cluster.backends.lock().extend(backends);
+        let probe = ConfirmedProbe::new(unused(), cluster.clone());
+        let mut passes = Vec::new();
+        for _ in 0..10 {
+            let outcome = cluster.slot(&probe, &[leader, Balancer, Balancer]).await;
+            passes.push(outcome.unwrap().is_passed());
+            assert!(matches!(leader, NoPort) || probe.moved_to().is_none(), "{backends:?}");
+        }
+        assert!(passes.windows(2).any(|two| two == [false, false]), "{backends:?}: {passes:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn semantics_21_a_flapping_uplink_fails_no_check() {
+    let cluster = Cluster::default();
+    let probe = ConfirmedProbe::new(unused(), cluster.clone());
+    for leader in [Timeout, Timeout, Up].repeat(10) {
+        assert!(cluster.slot(&probe, &[leader, Up, Up]).await.unwrap().is_passed());
+    }
 }
 
 #[test]

@@ -7,14 +7,14 @@ use std::{collections::BTreeMap, panic::AssertUnwindSafe, sync::Arc, time::Durat
 use actors::Pool;
 use futures_util::FutureExt;
 use kit::{ProbeResult, Probes};
-use model::{Resource, ResourceId, ResourceSpec, pause};
+use model::{Resource, ResourceId, ResourceSpec, attempt::Side, pause};
 use pager::{CheckResult, Pager};
 use raft::Shards;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tracing::debug;
 
-use crate::{LocalNode, Probing, accepted_ports::reviewed, reachability::is_unreachable};
+use crate::{LocalNode, Probing, accepted_ports::reviewed};
 
 /// Spreads the first checks. Later ones keep their offset.
 const START_SPACING: Duration = Duration::from_millis(2);
@@ -132,7 +132,7 @@ fn runs_on(own: &LocalNode, spec: &ResourceSpec) -> bool {
 }
 
 fn conclusion(result: ProbeResult) -> Option<CheckResult> {
-    let is_unreachable = is_unreachable(&result);
+    let is_unreachable = result.attempt().side() == Side::Either;
     match result {
         ProbeResult::Concluded { outcome, metrics }
         | ProbeResult::Diagnosed { outcome, metrics, .. } => {

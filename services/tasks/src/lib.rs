@@ -3,6 +3,8 @@
 //! A task must be able to start from the state that it shares with others, wherever its previous run stopped. So it
 //! borrows a queue's receiver through a mutex instead of owning it.
 
+pub mod stalls;
+
 use std::{any::Any, collections::BTreeMap, panic::AssertUnwindSafe, time::Duration};
 
 use futures_util::{FutureExt, future::BoxFuture};

@@ -182,6 +182,10 @@ async fn a_team_scrapes_only_its_own_hosts_and_within_its_quota() -> Result<()> 
         "instance": format!("web2:{}", port(&exporter)?)});
     assert_eq!(listed(&shop, "shop", "up", "").await?["labels"], expected);
     listed(&bank, "bank", "unknown", "has reached its limit of 1").await?;
+    let not_in_force = "/api/v1/analysis/not-in-force";
+    let dropped = &bank.get(not_in_force).await?.success()?.json()["items"][0];
+    assert_eq!([&dropped["kind"], &dropped["owner"]["team"]], ["series", "bank"]);
+    assert_eq!(shop.get(not_in_force).await?.success()?.json()["items"], json!([]));
     assert_eq!(put(&shop, "foreign", &job(port(&exporter)?, json!({}))).await?.status, 403);
 
     let draft = json!({"type": "ENDPOINT", "name": "site", "labels": {"team": "shop"}, "probe_agent": "web2",

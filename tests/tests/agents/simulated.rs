@@ -67,6 +67,7 @@ impl Identity {
             instance: 1,
             can_scrape: false,
             can_assess: false,
+            rules: 0,
         };
         Ok(Self { token, hello })
     }

@@ -16,12 +16,10 @@ export const pauseBody = (id: string) => ({ resource_ids: [id], ends_at: "9999-0
 
 export const isPause = ({ name }: MaintenanceWindow): boolean => name.startsWith(PAUSE_PREFIX);
 
-/** Recognises a pause without a request, by the reason that the node gives for the resource's health. */
-export const isPaused = ({ resource_id, reason }: Pick<Resource, "resource_id" | "reason">): boolean =>
-  reason === `maintenance ${pauseName(resource_id)}`;
+export const isPaused = ({ reason_code }: Pick<Resource, "reason_code">): boolean => reason_code === "paused";
 
 /** Replaces the internal name of a pause in a reason. */
-export function readableReason(resource: Pick<Resource, "resource_id" | "reason">): string {
+export function readableReason(resource: Pick<Resource, "resource_id" | "reason" | "reason_code">): string {
   if (isPaused(resource)) return "until someone resumes it";
   return resource.reason.replace(`maintenance ${pauseName(resource.resource_id)} is over`, "resumed");
 }

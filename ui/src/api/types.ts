@@ -40,6 +40,7 @@ export type ListedResource = Pick<
   | "health_status"
   | "health_since"
   | "reason"
+  | "reason_code"
   | "depends_on"
   | "depends_on_any"
 >;

@@ -8,7 +8,8 @@ import type { Labels, ListedResource } from "../api/types";
 import { Store, useStore } from "../base/store";
 
 const FIELDS =
-  "resource_type,name,namespace,cluster_id,region,labels,health_status,health_since,reason,depends_on,depends_on_any,target";
+  "resource_type,name,namespace,cluster_id,region,labels,health_status,health_since,reason,reason_code," +
+  "depends_on,depends_on_any,target";
 /** The node sends an event at least every 15 s. */
 const IDLE_TIMEOUT = 35_000;
 /** The first page is small so that it renders quickly. */

@@ -65,6 +65,7 @@ const SECTIONS: Section[] = [
       { path: "/analysis", name: "Anomalies" },
       { path: "/analysis/changes", name: "Changes" },
       { path: "/analysis/doctor", name: "Doctor" },
+      { path: "/analysis/not-in-force", name: "Not in force" },
       { path: "/analysis/scorecard", name: "Scorecard", needs: "canReadAll" },
       { path: "/findings", name: "Findings" },
       { path: "/capacity", name: "Capacity", hasData: hasCapacity },

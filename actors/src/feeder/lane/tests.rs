@@ -121,11 +121,11 @@ fn a_runtime_that_waits_for_an_upgrade_is_offered_again() {
     let ResourceLookup::Present(mut found) = lookup else { panic!("the pod is missing") };
     found.spec.runtime = Some(Runtime::at("192.0.2.1"));
 
-    withhold_runtime(&mut found, CHANGE_RULES);
+    withhold_additions(&mut found, CHANGE_RULES);
     assert!(found.spec.runtime.is_some());
     assert_eq!(found.recheck_after, None);
 
-    withhold_runtime(&mut found, CHANGE_RULES - 1);
+    withhold_additions(&mut found, CHANGE_RULES - 1);
     assert_eq!(found.spec.runtime, None);
     assert_eq!(found.recheck_after, Some(UPGRADE_POLL_INTERVAL));
 }

@@ -15,11 +15,16 @@ pub(super) const FAULT: &str = "no-data";
 /// Gaps that begin further apart are separate problems. Twice PromQL's lookback, for which series outlast their sender.
 const MAX_SPREAD: Millis = Millis::from_secs(600);
 
+/// The resources that page for each group, with the start of their gaps.
+type Pagers = HashMap<Group, Vec<(ResourceId, WallTime)>>;
+
 /// The reason why a resource is UNKNOWN.
 #[derive(Debug)]
 pub(super) struct Gap {
     pub(super) reason: String,
     pub(super) group: Group,
+    /// The target of a product that serves its own metrics. Gaps that version 0.4.0 has stored have none.
+    pub(super) subject: Option<String>,
     /// The resource that pages instead.
     pub(super) cause: Option<ResourceId>,
     /// The time after which the resource's own CRITICAL rule explains it.
@@ -44,7 +49,7 @@ pub(super) enum Group {
 
 impl Gap {
     pub(super) fn new(reason: String, group: Group) -> Self {
-        Self { reason, group, cause: None, explained_after: None, check: None }
+        Self { reason, group, subject: None, cause: None, explained_after: None, check: None }
     }
 
     /// Returns the gap of a target that is not up.
@@ -72,6 +77,9 @@ impl Gap {
         let name = if self.explained_after.is_some() { "no-data-while-down" } else { FAULT };
         let mut fault =
             Fault::new(name, self.reason.as_str()).then(Millis(0), HealthStatus::Unknown);
+        if let Some(subject) = &self.subject {
+            fault = fault.about(subject.as_str());
+        }
         if let Some(after) = self.explained_after {
             fault = fault.then(after, HealthStatus::Healthy);
         }
@@ -89,10 +97,10 @@ pub(super) fn transient() -> ResourceId {
 
 /// Gives each gap without a cause one, or makes its resource page. Among equals, the first resource pages.
 pub(super) fn attribute(all: &mut [&mut Tracked]) {
+    let mut pagers = attribute_outages(all);
     let mut unknown: Vec<_> =
         all.iter_mut().filter(|one| one.gap.is_some() && !one.is_undecided).collect();
     unknown.sort_by_key(|one| (!one.is_paging, !one.spec.labels.contains_key(crate::INSTANCE)));
-    let mut pagers = HashMap::<Group, Vec<(ResourceId, WallTime)>>::new();
     // A cluster that reports a dead member also pages for the other profiles of that member.
     for tracked in &unknown {
         if let Some(Gap { group: group @ Group::Exporter(_), cause: Some(cause), .. }) =
@@ -118,4 +126,22 @@ pub(super) fn attribute(all: &mut [&mut Tracked]) {
         }
         *is_paging = gap.cause.is_none();
     }
+}
+
+/// Makes one resource page for a target that refuses connections, such as Kafka and not also its JVM.
+fn attribute_outages(all: &mut [&mut Tracked]) -> Pagers {
+    let mut pagers = Pagers::new();
+    for tracked in all {
+        let Some(since) = tracked.gap_since else { continue };
+        let Some(outage) = tracked.faults.iter_mut().find(|held| held.is_outage()) else {
+            continue;
+        };
+        let group = pagers.entry(Group::Exporter(TargetKey::of_resource(&tracked.spec)));
+        let group = group.or_default();
+        match group.first() {
+            Some((pager, _)) => outage.fault = outage.fault.clone().because(pager.clone()),
+            None => group.push((tracked.spec.id.clone(), since)),
+        }
+    }
+    pagers
 }

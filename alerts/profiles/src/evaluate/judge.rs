@@ -2,17 +2,22 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use alerts::rules::render_template;
-use model::{HealthStatus, Metrics, Millis, ResourceId, observation::Fault};
+use model::{Metrics, Millis, ResourceId, observation::Fault};
 
 use super::{
     Context, DISCOVERY_TIME, SETTLE_SCRAPES,
+    faults::{Held, Review},
     gaps::{self, Gap, Group},
     label,
-    targets::Origin,
-    tracked::{Breach, Finding, Tracked},
+    targets::{Origin, TargetKey},
+    tracked::{Finding, Tracked},
 };
-use crate::{INSTANCE, JOB, plan::Application, profile::Kind, rule::Rule};
+use crate::{
+    INSTANCE, JOB,
+    plan::Application,
+    profile::Kind,
+    rule::{Rule, metric_names},
+};
 
 /// A large job always has some failing target, which must not excuse missing series forever. As for `forget_after`.
 const MAX_PARTIAL_OUTAGE: Millis = Millis::from_secs(86_400);
@@ -32,13 +37,12 @@ pub(super) struct Judge<'a> {
 }
 
 /// The outcome of the rules of one resource.
-#[derive(Default)]
 struct Assessment {
-    faults: Vec<Fault>,
+    faults: Vec<Held>,
     /// The first reason why data that it must have is missing.
     missing: Option<String>,
-    /// The first reason why it is not known if the fault of an optional rule has ended.
-    unconfirmed: Option<String>,
+    /// The optional rules that lack their input.
+    not_monitored: Option<Fault>,
     /// The shortest `for` of the CRITICAL conditions that hold.
     critical_after: Option<Millis>,
 }
@@ -52,6 +56,7 @@ impl Judge<'_> {
     ) -> Verdict {
         let Context { inputs, targets, started, .. } = self.context;
         let now = inputs.at;
+        tracked.remarks.clear();
         let interval = match origin {
             Some(origin) => origin.interval,
             None if self.application.is_pushed => inputs.push_interval,
@@ -99,7 +104,7 @@ impl Judge<'_> {
         let blindness = match &tracked.presence {
             _ if has_lost_target => Some("the service discovery of its job has failed".to_owned()),
             Finding::Failed(reason) => Some(format!("`discover` fails: {reason}")),
-            Finding::Passed if origin.is_none_or(|origin| origin.has_working) => None,
+            Finding::Present if origin.is_none_or(|origin| origin.has_working) => None,
             _ => Some(format!(
                 "its series are gone: `{:.150}` no longer returns it",
                 kind.discover.text().trim()
@@ -108,7 +113,7 @@ impl Judge<'_> {
         if blindness.is_some() {
             tracked.metrics = Metrics::default();
         }
-        let Assessment { faults, missing, unconfirmed, critical_after } =
+        let Assessment { faults, missing, not_monitored, critical_after } =
             self.assess(kind, tracked, blindness, is_settling);
         let own_outage = critical_after.map(|_| tracked.spec.id.clone());
         if let Some(root) = down_parent.clone().or(own_outage) {
@@ -118,7 +123,7 @@ impl Judge<'_> {
             }
         }
 
-        let gap = missing.or(unconfirmed).map(|reason| {
+        let gap = missing.map(|reason| {
             let group = Group::Series { profile: self.application.profile.name.clone(), job };
             let mut gap = failing.map_or_else(|| Gap::new(reason, group), Gap::of_target);
             let is_new = tracked.gap_since.is_none_or(|since| since >= *started);
@@ -128,6 +133,9 @@ impl Judge<'_> {
                 Group::Series { .. } => is_settling && !tracked.is_paging,
             };
             gap.explained_after = critical_after;
+            if kind.serves_metrics && !tracked.has_legacy_gap {
+                gap.subject = Some(label(&tracked.spec, INSTANCE).to_owned());
+            }
             gap.cause = down_parent
                 .or_else(|| (is_expected || critical_after.is_some()).then(gaps::transient));
             gap
@@ -136,6 +144,7 @@ impl Judge<'_> {
         let is_young = tracked.unreported_since.is_some_and(|since| now.since(since) < settle_time);
         tracked.is_undecided = is_young && gap.is_some() && faults.is_empty();
         tracked.faults = faults;
+        tracked.remarks.extend(not_monitored);
         tracked.set_gap(gap, now);
         Verdict::Retain
     }
@@ -148,67 +157,67 @@ impl Judge<'_> {
         blindness: Option<String>,
         is_settling: bool,
     ) -> Assessment {
+        let Tracked { spec, tuning, .. } = tracked;
         let is_blind = blindness.is_some();
-        let mut all = Assessment { missing: blindness, ..Assessment::default() };
-        for (rule, finding) in kind.rules.iter().zip(&tracked.findings) {
-            if tracked.tuning.disabled_rules.contains(&rule.name) {
+        let mut missing = blindness;
+        let mut review = Review::new(self.context, &spec.id, &tracked.faults);
+        if kind.serves_metrics && !tracked.has_legacy_gap {
+            let target = self.context.targets.all.get(&TargetKey::of_resource(spec));
+            review.apply_scrape(&self.application.profile.title, target);
+        }
+        let mut enabled = Vec::new();
+        let mut without_input = Vec::new();
+        for (rule, reading) in kind.rules.iter().zip(&tracked.readings) {
+            if tuning.disabled_rules.contains(&rule.name) {
                 continue;
             }
-            let names = rule.conditions.iter().map(|condition| condition.fault.as_str());
-            let held =
-                names.filter(|name| tracked.faults.iter().any(|fault| &*fault.name == *name));
-            let held: Vec<_> = held.map(|name| Fault::new(name, "")).collect();
-            match finding {
-                _ if is_blind => {}
-                Finding::Passed => continue,
-                Finding::Breached(breach) => {
-                    self.add_breach(rule, breach, &mut all);
-                    continue;
-                }
-                Finding::Failed(reason) => {
-                    all.missing
-                        .get_or_insert_with(|| format!("the rule {} fails: {reason}", rule.name));
-                }
-                Finding::Absent if !rule.is_optional => {
-                    all.missing.get_or_insert_with(|| no_data(rule));
-                }
-                Finding::Absent if held.is_empty() => {}
-                Finding::Absent
-                    if is_settling || self.context.may_lack_series(&rule.query, &tracked.spec) =>
-                {
-                    all.unconfirmed.get_or_insert_with(|| no_data(rule));
-                }
-                Finding::Absent => continue,
+            enabled.push(rule);
+            let failure = match &reading.finding {
+                Finding::Failed(reason) => Some(format!("the rule {} fails: {reason}", rule.name)),
+                Finding::Absent if !rule.is_optional && !is_blind => Some(no_data(rule)),
+                Finding::Absent | Finding::Present => None,
+            };
+            if is_blind || failure.is_some() {
+                missing = missing.or(failure);
+                review.suspend(rule);
+                continue;
             }
-            all.faults.extend(held);
-        }
-        all
-    }
-
-    fn add_breach(&self, rule: &Rule, breach: &Breach, all: &mut Assessment) {
-        let mut reason = render_template(&rule.reason, &breach.worst, self.context.inputs.at);
-        if breach.others > 0 {
-            reason = format!("{reason} (and {} more)", breach.others);
-        }
-        if let Some(remedy) = &rule.remedy {
-            // No full stop at the end, because the reasons of several faults are joined.
-            reason = format!("{}. {}", reason.trim_end_matches('.'), remedy.trim_end_matches('.'));
-        }
-        // A CRITICAL value also counts towards WARNING, so that an improvement does not pass through HEALTHY.
-        for condition in &rule.conditions[breach.condition..] {
-            let fault = Fault::new(&condition.fault, reason.as_str());
-            all.faults.push(fault.then(rule.pending_for, condition.status));
-            if condition.status == HealthStatus::Critical {
-                all.critical_after = all.critical_after.into_iter().chain([rule.pending_for]).min();
+            let is_incomplete = reading.is_missing_subject()
+                && (is_settling || self.context.may_lack_series(&rule.query, spec));
+            review.apply(rule, reading, tuning, is_incomplete);
+            if matches!(reading.input, Finding::Absent) && !rule.is_only_if_present {
+                without_input.push(rule);
             }
         }
+        let critical_after = review.critical_after;
+        let faults = review.finish(&enabled);
+        Assessment { faults, missing, not_monitored: not_monitored(&without_input), critical_after }
     }
 }
 
 fn no_data(rule: &Rule) -> String {
-    let metrics = Vec::from_iter(BTreeSet::from_iter(rule.reads())).join(", ");
-    format!(
-        "no data for the rule {}: a series is gone or was never exported (it reads {metrics})",
-        rule.name
-    )
+    let metrics = Vec::from_iter(metric_names(&rule.query));
+    let reads = if metrics.is_empty() {
+        String::new()
+    } else {
+        format!(" (it reads {})", metrics.join(", "))
+    };
+    format!("no data for the rule {}: a series is gone or was never exported{reads}", rule.name)
+}
+
+/// Lists the rules in one line. Their names come first, because a long text is cut off.
+fn not_monitored(rules: &[&Rule]) -> Option<Fault> {
+    let noun = match rules {
+        [] => return None,
+        [_] => "rule",
+        _ => "rules",
+    };
+    let names: Vec<_> = rules.iter().map(|rule| rule.name.as_str()).collect();
+    let inputs = rules.iter().filter_map(|rule| rule.input.as_ref());
+    let metrics: BTreeSet<_> = inputs.flat_map(|input| metric_names(&input.query)).collect();
+    Some(Fault::not_monitored(format!(
+        "the {noun} {}: no series of {}",
+        names.join(", "),
+        Vec::from_iter(metrics).join(", ")
+    )))
 }

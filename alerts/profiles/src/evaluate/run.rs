@@ -5,23 +5,24 @@ use std::{
     sync::Arc,
 };
 
-use model::{Metrics, Millis, ResourceId, ResourceSpec, observation::Fault};
+use model::{Millis, ResourceId, ResourceSpec, observation::Fault};
 use promql::{Error, Query, QueryLimits, Series};
 
 use super::{
     Context, Inputs, Round, describe,
     judge::{Judge, Verdict},
-    label, selection,
-    targets::{Origin, TargetKey, Targets, value, vector},
+    label,
+    measure::Measurement,
+    readings::Reading,
+    selection,
+    targets::{Origin, TargetKey, Targets, vector},
     tracked::{Finding, Tracked},
 };
-use crate::{INSTANCE, JOB, plan::Application, profile::Kind, rule::Rule};
+use crate::{INSTANCE, JOB, plan::Application, profile::Kind};
 
 /// The resources of one kind: as many as a job has targets, and a tenth of that for a team.
 const MAX_RESOURCES: usize = 20_000;
 const MAX_TEAM_RESOURCES: usize = 2_000;
-/// A rule with this `for` waits for a refresh while it passes, which delays it by less than a fifth.
-const SLOW_RULE: Millis = Millis::from_secs(300);
 
 pub(super) struct Run {
     application: Arc<Application>,
@@ -41,21 +42,21 @@ pub(super) struct Members {
 }
 
 /// The results of one round by expression, because rules and metrics share them.
-struct Results<'a> {
+pub(super) struct Results<'a> {
     inputs: &'a Inputs<'a>,
     bounds: QueryLimits,
     last: HashMap<String, QueryOutcome>,
 }
 
 #[derive(Default)]
-struct QueryOutcome {
-    series: Vec<Series>,
+pub(super) struct QueryOutcome {
+    pub(super) series: Vec<Series>,
     /// The finding of a resource for which there is no series.
-    otherwise: Finding,
+    pub(super) otherwise: Finding,
 }
 
 impl Results<'_> {
-    fn get(&mut self, query: &Query) -> Result<&QueryOutcome, Error> {
+    pub(super) fn get(&mut self, query: &Query) -> Result<&QueryOutcome, Error> {
         if !self.last.contains_key(query.text()) {
             // More would hold several times the memory that one query may use.
             if self.last.values().map(|one| one.series.len()).sum::<usize>() > 4 * MAX_RESOURCES {
@@ -169,7 +170,8 @@ impl Run {
         self.recognized.is_empty() && self.members.iter().all(|one| one.resources.is_empty())
     }
 
-    pub(super) fn query(&mut self, context: &Context<'_>) -> Result<(), Error> {
+    /// `earlier` are the runs that this round has already queried.
+    pub(super) fn query(&mut self, earlier: &[Self], context: &Context<'_>) -> Result<(), Error> {
         if self.is_idle() && !context.is_refresh {
             return Ok(());
         }
@@ -183,6 +185,15 @@ impl Run {
             let found = vector(context.inputs, &application.profile.recognition, &bounds)?;
             let keys = found.iter().map(|series| TargetKey::of(&series.labels));
             self.recognized.extend(keys.filter(|key| application.is_pushed || is_own(key)));
+            if application.is_fallback() && !self.is_idle() {
+                let taken = taken_targets(application, earlier, context)?;
+                self.recognized.retain(|key| !taken.contains(key));
+                for members in &mut self.members {
+                    let is_taken =
+                        |one: &Tracked| taken.contains(&TargetKey::of_resource(&one.spec));
+                    members.resources.retain(|_, tracked| !is_taken(tracked));
+                }
+            }
         }
         if self.is_idle() {
             return Ok(());
@@ -195,7 +206,15 @@ impl Run {
             let found = results.get(&members.kind.discover)?;
             let has_new = members.discover(found, earlier, &self.recognized, &origins, context);
             if !members.resources.is_empty() {
-                members.measure(application, &mut results, context.is_refresh || has_new)?;
+                let mut measurement = Measurement {
+                    application,
+                    kind: &members.kind,
+                    targets,
+                    resources: &mut members.resources,
+                    error: &mut members.error,
+                    is_refresh: context.is_refresh || has_new,
+                };
+                measurement.run(&mut results)?;
             }
         }
         Ok(())
@@ -222,15 +241,49 @@ impl Run {
                 let reason = format!(
                     "{subject} has its limit of {count} resources, and further ones are not monitored. Leave some out with `ignore`"
                 );
-                first.faults.push(Fault::new("too-many", reason).warning(Millis(0)));
+                first.remarks.push(Fault::new("too-many", reason).warning(Millis(0)));
             }
+        }
+        let has_found_nothing = |one: &Members| one.resources.is_empty() && one.skipped.is_empty();
+        if !application.is_pushed
+            && self.members.iter().all(has_found_nothing)
+            && let Some(first) = self.recognized.iter().min()
+        {
+            round.not_monitored.push(format!(
+                "the profile {} recognizes {}, but finds none of its kinds of resource",
+                application.profile.name, first.instance
+            ));
         }
     }
 }
 
+/// Returns the targets that a profile other than the fallback recognizes.
+fn taken_targets(
+    fallback: &Application,
+    earlier: &[Run],
+    context: &Context<'_>,
+) -> Result<HashSet<TargetKey>, Error> {
+    let mut taken: HashSet<_> = earlier.iter().flat_map(|run| &run.recognized).cloned().collect();
+    // After a restart, a product that is down may lack the series that it is recognized by.
+    let resources = earlier.iter().flat_map(Run::of_targets);
+    taken.extend(resources.map(|tracked| TargetKey::of_resource(&tracked.spec)));
+    for other in &fallback.preferred {
+        let bounds = context.targets.bounds(context.inputs, other.scope.clone());
+        for series in vector(context.inputs, &other.profile.recognition, &bounds)? {
+            let key = TargetKey::of(&series.labels);
+            let target = context.targets.all.get(&key);
+            // A team may write series with any `job` and `instance`.
+            if target.is_some_and(|one| other.scope.includes(|name| one.labels.get(name))) {
+                taken.insert(key);
+            }
+        }
+    }
+    Ok(taken)
+}
+
 impl Members {
     pub(super) fn adopt(&mut self, mut tracked: Tracked) {
-        tracked.findings = vec![Finding::Absent; self.kind.rules.len()];
+        tracked.readings = vec![Reading::pending(); self.kind.rules.len()];
         self.resources.entry(tracked.spec.id.clone()).or_insert(tracked);
     }
 
@@ -300,9 +353,9 @@ impl Members {
         let mut vanished = Vec::new();
         for (id, tracked) in &mut self.resources {
             if present.contains(id) {
-                has_new |= !matches!(tracked.presence, Finding::Passed)
+                has_new |= !matches!(tracked.presence, Finding::Present)
                     || tracked.unreported_since.is_some();
-                tracked.presence = Finding::Passed;
+                tracked.presence = Finding::Present;
             } else {
                 tracked.presence = found.otherwise.clone();
                 vanished.extend(context.is_refresh.then(|| (*tracked.spec).clone()));
@@ -356,63 +409,4 @@ impl Members {
             self.skipped.insert(spec.id);
         }
     }
-
-    /// Runs the rules that are due, and on a refresh the queries of the metrics.
-    fn measure(
-        &mut self,
-        application: &Application,
-        results: &mut Results<'_>,
-        is_refresh: bool,
-    ) -> Result<(), Error> {
-        let Self { kind, resources, error, .. } = self;
-        for (index, rule) in kind.rules.iter().enumerate() {
-            if !is_refresh
-                && resources.values().all(|one| can_wait(rule, &one.findings[index], one))
-            {
-                continue;
-            }
-            let found = results.get(&rule.query)?;
-            for tracked in resources.values_mut() {
-                tracked.findings[index] = found.otherwise.clone();
-            }
-            for series in &found.series {
-                let Some(id) = application.id_of(kind, &series.labels) else {
-                    *error = Some(format!("the rule {} drops the labels of `by`", rule.name));
-                    continue;
-                };
-                if let Some(tracked) = resources.get_mut(&id) {
-                    tracked.findings[index].add(series, rule, &tracked.tuning);
-                }
-            }
-        }
-        if !is_refresh {
-            return Ok(());
-        }
-        for tracked in resources.values_mut() {
-            tracked.metrics = Metrics::default();
-        }
-        for (name, query) in &kind.metrics {
-            let found = results.get(query)?;
-            if let Finding::Failed(reason) = &found.otherwise {
-                *error = Some(format!("the metric {name} fails: {reason}"));
-            }
-            for series in &found.series {
-                let id = application.id_of(kind, &series.labels);
-                if let Some(tracked) = id.and_then(|id| resources.get_mut(&id)) {
-                    tracked.measure(name, value(series));
-                }
-            }
-        }
-        Ok(())
-    }
-}
-
-/// Returns true if a resource does not need a rule before the next refresh.
-fn can_wait(rule: &Rule, finding: &Finding, tracked: &Tracked) -> bool {
-    let is_settled = match finding {
-        Finding::Passed => true,
-        Finding::Absent => rule.is_optional && tracked.gap.is_none(),
-        Finding::Failed(_) | Finding::Breached(_) => false,
-    };
-    rule.pending_for >= SLOW_RULE && (is_settled || !matches!(tracked.presence, Finding::Passed))
 }

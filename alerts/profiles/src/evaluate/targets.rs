@@ -25,6 +25,8 @@ const TIMESTAMP_LAG: Millis = Millis::from_secs(60);
 static UP: LazyLock<Query> = LazyLock::new(|| Query::parse("up").expect("it is valid"));
 static SCRAPED_AT: LazyLock<Query> =
     LazyLock::new(|| Query::parse("timestamp(up)").expect("it is valid"));
+static REFUSED: LazyLock<Query> =
+    LazyLock::new(|| Query::parse(r#"scrape_failure{cause="refused"}"#).expect("it is valid"));
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct TargetKey {
@@ -58,6 +60,8 @@ pub(super) struct Target {
     pub(super) parents: Vec<ResourceId>,
     pub(super) check: Option<ResourceId>,
     pub(super) state: ScrapeState,
+    /// True if it is down because it refuses the connection.
+    pub(super) is_refused: bool,
     /// See [`crate::Job::overrides_labels`].
     pub(super) overrides_labels: bool,
     /// The name of its job, if that is not one of this plan.
@@ -139,6 +143,7 @@ impl Targets {
                     parents: parents.clone(),
                     check: check.clone(),
                     state: ScrapeState::NotScraped,
+                    is_refused: false,
                     overrides_labels: plan.jobs[job].overrides_labels,
                     other_job: None,
                 });
@@ -184,6 +189,7 @@ impl Targets {
                 parents: Vec::new(),
                 check: None,
                 state: ScrapeState::NotScraped,
+                is_refused: false,
                 overrides_labels: true,
                 other_job: jobs.get(&labels).copied().map(str::to_owned),
             });
@@ -216,6 +222,18 @@ impl Targets {
                 target.state =
                     if value(&series) > 0.0 { ScrapeState::Up } else { ScrapeState::Down };
             }
+        }
+        self.read_refusals(inputs, &bounds)
+    }
+
+    fn read_refusals(&mut self, inputs: &Inputs<'_>, bounds: &QueryLimits) -> Result<(), Error> {
+        if self.all.values().all(|target| target.state != ScrapeState::Down) {
+            return Ok(());
+        }
+        for Series { labels, .. } in vector(inputs, &REFUSED, bounds)? {
+            let Some(target) = self.all.get_mut(&TargetKey::of(&labels)) else { continue };
+            let is_own = target.job.is_none() || self.own_scope.includes(|name| labels.get(name));
+            target.is_refused |= is_own && target.state == ScrapeState::Down;
         }
         Ok(())
     }

@@ -11,30 +11,20 @@ use promql::Series;
 
 use super::{
     Report,
+    faults::Held,
     gaps::{self, Gap},
-    targets::value,
+    readings::Reading,
 };
-use crate::rule::{Limits, Rule};
+use crate::rule::Limits;
 
-/// The result of one rule for one resource.
+/// The outcome of one query for one resource.
 #[derive(Debug, Clone, Default)]
 pub(super) enum Finding {
     #[default]
     Absent,
-    /// The query has failed, or lacks series, for this reason.
+    /// The query has failed for this reason.
     Failed(Arc<str>),
-    Passed,
-    Breached(Box<Breach>),
-}
-
-/// The series of a resource for which a condition holds.
-#[derive(Debug, Clone)]
-pub(super) struct Breach {
-    pub(super) worst: Series,
-    /// The index of its most severe condition.
-    pub(super) condition: usize,
-    excess: f64,
-    pub(super) others: usize,
+    Present,
 }
 
 /// The effect of the overrides on the rules of one resource.
@@ -46,7 +36,7 @@ pub(super) struct Tuning {
 }
 
 impl Tuning {
-    fn ignores(&self, series: &Series) -> bool {
+    pub(super) fn ignores(&self, series: &Series) -> bool {
         self.ignored_series.iter().any(|selector| {
             selector.matches(
                 &series
@@ -66,15 +56,19 @@ pub(super) struct Tracked {
     /// The result of `discover`.
     pub(super) presence: Finding,
     /// One for each rule.
-    pub(super) findings: Vec<Finding>,
+    pub(super) readings: Vec<Reading>,
     pub(super) metrics: Metrics,
-    /// The faults of the rules. While data is missing, they remain without an effect, so that `for` does not restart.
-    pub(super) faults: Vec<Fault>,
+    /// The faults that outlast a round.
+    pub(super) faults: Vec<Held>,
+    /// The faults that each round finds anew, such as the rules that are not monitored.
+    pub(super) remarks: Vec<Fault>,
     pub(super) gap: Option<Gap>,
     /// The start of the current gap.
     pub(super) gap_since: Option<WallTime>,
     /// True if it pages for its gap itself.
     pub(super) is_paging: bool,
+    /// True during a gap for which version 0.4.0 has paged. As an outage, it would page again after the upgrade.
+    pub(super) has_legacy_gap: bool,
     /// The last time at which its data was missing for a known reason.
     pub(super) interrupted_at: Option<WallTime>,
     /// The time since which it is due for removal.
@@ -85,51 +79,20 @@ pub(super) struct Tracked {
     pub(super) is_undecided: bool,
 }
 
-impl Finding {
-    /// Adds one series of the rule's result.
-    pub(super) fn add(&mut self, series: &Series, rule: &Rule, tuning: &Tuning) {
-        if rule.is_nan_missing && value(series).is_nan() {
-            return;
-        }
-        let mut conditions = rule.conditions.iter().enumerate();
-        let held = conditions
-            .find_map(|(index, one)| Some((index, one.excess(value(series), &tuning.limits)?)));
-        match (held.filter(|_| !tuning.ignores(series)), &mut *self) {
-            (None, Self::Breached(_)) => {}
-            (None, _) => *self = Self::Passed,
-            (Some((condition, excess)), Self::Breached(known)) => {
-                known.others += 1;
-                if condition < known.condition
-                    || condition == known.condition && excess > known.excess
-                {
-                    **known =
-                        Breach { worst: series.clone(), condition, excess, others: known.others };
-                }
-            }
-            (Some((condition, excess)), _) => {
-                *self = Self::Breached(Box::new(Breach {
-                    worst: series.clone(),
-                    condition,
-                    excess,
-                    others: 0,
-                }));
-            }
-        }
-    }
-}
-
 impl Tracked {
     pub(super) fn new(spec: Arc<ResourceSpec>, unreported_since: Option<WallTime>) -> Self {
         Self {
             spec,
             tuning: Tuning::default(),
             presence: Finding::Absent,
-            findings: Vec::new(),
+            readings: Vec::new(),
             metrics: Metrics::default(),
             faults: Vec::new(),
+            remarks: Vec::new(),
             gap: None,
             gap_since: None,
             is_paging: false,
+            has_legacy_gap: false,
             interrupted_at: None,
             absent_since: None,
             unreported_since,
@@ -139,10 +102,13 @@ impl Tracked {
 
     pub(super) fn inherited(spec: &Arc<ResourceSpec>, health: &Health, since: WallTime) -> Self {
         let has_gap = health.fault_status(gaps::FAULT) == Some(HealthStatus::Unknown);
+        let is_legacy = |fault: &Fault| &*fault.name == gaps::FAULT && fault.subject().is_none();
+        let is_paging = has_gap && health.cause().is_none();
         Self {
-            faults: health.fault_names().map(|name| Fault::new(name, "")).collect(),
+            faults: health.reported_faults().filter_map(Held::inherited).collect(),
+            has_legacy_gap: has_gap && health.reported_faults().any(is_legacy),
             gap_since: has_gap.then_some(since),
-            is_paging: has_gap && health.cause().is_none(),
+            is_paging,
             ..Self::new(Arc::clone(spec), None)
         }
     }
@@ -150,6 +116,7 @@ impl Tracked {
     pub(super) fn set_gap(&mut self, gap: Option<Gap>, now: WallTime) {
         self.gap_since = gap.as_ref().map(|_| self.gap_since.unwrap_or(now));
         self.is_paging &= gap.is_some();
+        self.has_legacy_gap &= gap.is_some();
         self.gap = gap;
     }
 
@@ -175,12 +142,14 @@ impl Tracked {
             return None;
         }
         self.unreported_since = None;
+        let held = self.faults.iter().map(|held| held.fault.clone());
         let mut faults: Vec<_> =
-            self.gap.iter().map(Gap::fault).chain(self.faults.clone()).collect();
+            self.gap.iter().map(Gap::fault).chain(held).chain(self.remarks.clone()).collect();
         if faults.len() > MAX_FAULTS {
             // The shard retains the first ones.
             faults.sort_by_key(|fault| {
-                fault.steps.iter().all(|step| step.status == HealthStatus::Warning)
+                let is_mild = fault.steps.iter().all(|step| step.status == HealthStatus::Warning);
+                (is_mild, fault.steps.is_empty())
             });
         }
         let observation =

@@ -1,6 +1,6 @@
 //! Incidents that people open and close, and changes to archived incidents.
 
-use crate::{DesiredAlert, Dispatcher, Incident, Level, NAME, Now};
+use crate::{DesiredAlert, Dispatcher, Incident, Level, NAME, Now, Quote, TimelineEvent};
 
 impl Dispatcher {
     /// Makes an archived incident changeable. The next cleanup archives it again.
@@ -38,7 +38,7 @@ impl Dispatcher {
         self.fire(id, now, now);
         if let Some(incident) = self.incident_mut(number) {
             incident.opening = Some(request);
-            incident.add_to_timeline(now.wall, &format!("opened by {by}"));
+            incident.add_to_timeline(now.wall, TimelineEvent::Opened { by: by.to_owned() });
         }
     }
 
@@ -48,8 +48,8 @@ impl Dispatcher {
             .find(|(_, alert)| alert.incident == incident && alert.is_firing())
             .map(|(id, _)| id);
         let Some(id) = found else { return };
-        let separator = if comment.is_empty() { "" } else { ": " };
-        self.add_to_timelines([id], now, &format!("closed by {by}{separator}{comment}"));
+        let event = TimelineEvent::Closed { by: by.to_owned(), comment: Quote::new(comment) };
+        self.add_to_timelines([id], now, &event);
         self.end(id, now);
     }
 }

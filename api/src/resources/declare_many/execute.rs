@@ -99,8 +99,7 @@ fn check_outcomes(outcomes: Vec<(String, Result<(), ApiError>)>) -> Result<(), A
     let mut failed =
         outcomes.into_iter().filter_map(|(place, outcome)| Some((place, outcome.err()?)));
     let Some((place, first)) = failed.next() else { return Ok(()) };
-    let problem =
-        |pointer, error: &ApiError| Problem { pointer, detail: error.detail().to_owned() };
+    let problem = |pointer, error: &ApiError| Problem::new(pointer, error.detail().to_owned());
     let mut errors = vec![problem(place, &first)];
     errors.extend(failed.map(|(place, error)| problem(place, &error)));
     let detail = format!(

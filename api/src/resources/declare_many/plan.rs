@@ -63,7 +63,7 @@ impl Plan {
                 .and_then(|()| change(current.as_ref(), &spec, options.set.as_deref()));
             match change {
                 Ok(change) => declared.push((spec, change)),
-                Err(detail) => conflicts.push(Problem { pointer: format!("/{index}"), detail }),
+                Err(detail) => conflicts.push(Problem::new(format!("/{index}"), detail)),
             }
         }
         if !unknown.is_empty() {

@@ -154,6 +154,7 @@ impl Agent {
             instance: rand::random(),
             can_scrape: false,
             can_assess: false,
+            rules: 0,
         };
         let (progress, reached, rounds, in_doubt, reports, in_flight) = Default::default();
         let (shared, turn) = (Arc::clone(shared), number);

@@ -13,7 +13,7 @@ use cli::{
     client::Client,
     cost, coverage, doctor,
     error::{CliError, Verdict},
-    impact,
+    impact, not_in_force,
     output::Output,
     recommend, short_names,
 };
@@ -42,6 +42,9 @@ pub(crate) enum ReportCommand {
     Scorecard,
     /// List blind spots in the monitoring, with a score and a fix for each
     Doctor(doctor::DoctorArgs),
+    /// List what is declared but has no effect, such as rejected objects
+    #[command(after_help = "Example:\n  bellwether report not-in-force")]
+    NotInForce,
 }
 
 pub(crate) async fn run(
@@ -67,5 +70,6 @@ pub(crate) async fn run(
         ReportCommand::Recommend(args) => recommend::run(args, client, output).await,
         ReportCommand::Scorecard => scorecard::run(client, output).await,
         ReportCommand::Doctor(args) => doctor::run(args, client, output).await,
+        ReportCommand::NotInForce => not_in_force::run(client, output).await,
     }
 }

@@ -12,8 +12,8 @@ use cli::{
     output::{Output, note},
     text::counted,
 };
-use config::secrets::UNREADABLE;
 use configuration::validate_applied;
+use model::decode::ProblemCode;
 use serde_json::{Value, json};
 
 use crate::{
@@ -62,7 +62,7 @@ pub(crate) fn run(args: &ValidateArgs, output: &Output) -> Result<Verdict, CliEr
 /// Returns true if the cluster may well store what a reference names. That is rare for a receiver, and for a name that
 /// is close to a local one.
 pub(super) fn may_be_stored(problem: &ConfigProblem) -> bool {
-    problem.key.ends_with("secret") && !problem.detail.contains("did you mean")
+    problem.key.ends_with("secret") && problem.code != Some(ProblemCode::MisspelledSecret)
 }
 
 pub(super) fn as_warning(mut problem: ConfigProblem) -> ConfigProblem {
@@ -142,7 +142,10 @@ fn check(file: &Path, syntax_only: bool, output: &Output) -> Result<Verdict, Cli
         }
         Err(invalid)
             if syntax_only
-                && invalid.problems.iter().all(|one| one.detail.starts_with(UNREADABLE)) =>
+                && invalid
+                    .problems
+                    .iter()
+                    .all(|one| one.code == Some(ProblemCode::UnreadableFile)) =>
         {
             let line = format!(
                 "{}: valid, except for files that this machine does not have\n",

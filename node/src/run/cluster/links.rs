@@ -1,5 +1,6 @@
 //! Warns about broken links between nodes, which relaying would otherwise hide.
 
+use alerts::OwnProblem;
 use model::NodeId;
 use net::Links;
 use pager::NodeProblem;
@@ -16,14 +17,11 @@ pub(in crate::run) fn broken_links(links: &Links, shards: &Shards) -> Vec<NodePr
         let mut ends = [name(shards.node_id())?, name(peer)?];
         ends.sort_unstable();
         let [one, other] = ends;
-        Some(NodeProblem {
-            alert: "BellwetherLinkDown".to_owned(),
-            labels: [("link".to_owned(), format!("{one}/{other}"))].into(),
-            summary: format!(
-                "the link between the nodes {one} and {other} is down or flapping; other nodes relay its traffic"
-            ),
-            subjects: Vec::new(),
-        })
+        let summary = format!(
+            "the link between the nodes {one} and {other} is down or flapping; other nodes relay its traffic"
+        );
+        let problem = NodeProblem::new(OwnProblem::LinkDown, summary);
+        Some(problem.with_label("link", &format!("{one}/{other}")))
     };
     links.relayed_nodes().into_iter().filter_map(problem).collect()
 }

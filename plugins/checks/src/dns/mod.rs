@@ -199,7 +199,7 @@ impl DnsProbe {
         let name = &self.display_name;
         if !result.exists {
             let hint = self.search_list_hint();
-            return Err(ProbeError::failed(format!("NXDOMAIN: {name} does not exist{hint}")));
+            return Err(ProbeError::no_address(format!("NXDOMAIN: {name} does not exist{hint}")));
         }
         let found = &result.values;
         if found.is_empty() {

@@ -10,7 +10,7 @@ mod tests;
 
 use std::{sync::Arc, time::Duration};
 
-use client::{Budget, ProbeError, dns::names, retry::parse_retry_after, timings::put};
+use client::{Budget, ProbeError, clock, dns::names, retry::parse_retry_after, timings::put};
 use futures_util::future::BoxFuture;
 use hyper::{
     Response, StatusCode,
@@ -18,7 +18,7 @@ use hyper::{
 };
 use jiff::Timestamp;
 use kit::{CheckContext, CheckKind, Probe, ProbeResult, Prober, Shared, conclude};
-use model::{Metrics, Miss, Outcome, WallTime, diagnosis::Diagnosis, redact, spec::Origin};
+use model::{Metrics, Miss, Outcome, diagnosis::Diagnosis, redact, spec::Origin};
 use serde_json::json;
 use tokio::time::Instant;
 
@@ -78,7 +78,8 @@ impl DomainProbe {
         metrics: &mut Metrics,
         diagnosis: &mut Diagnosis,
     ) -> Result<Outcome, ProbeError> {
-        let (name, now) = (names::to_unicode(&self.check.name), Timestamp::now());
+        let name = names::to_unicode(&self.check.name);
+        let now = Timestamp::from_millisecond(clock::now().0).unwrap_or(Timestamp::MAX);
         let outcome = |record: &Registration| record.outcome(&name, self.check.min_days, now);
         // A failing domain is refreshed more often, so that its renewal is noticed soon.
         let max_age = |record: &Registration| {
@@ -231,8 +232,7 @@ fn body(response: &Document) -> Result<&[u8], String> {
 }
 
 fn retry_after(response: &Document) -> Option<Duration> {
-    let now = WallTime(Timestamp::now().as_millisecond());
-    parse_retry_after(response.headers().get(RETRY_AFTER)?.to_str().ok()?, now)
+    parse_retry_after(response.headers().get(RETRY_AFTER)?.to_str().ok()?, clock::now())
 }
 
 impl Probe for DomainProbe {

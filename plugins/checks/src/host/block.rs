@@ -100,9 +100,12 @@ impl Activity {
 
 fn report(root: &Root, disks: &[(&str, Activity)], sample: &mut Sample) {
     let slowest = disks.iter().max_by(|a, b| a.1.latency_ms.total_cmp(&b.1.latency_ms));
-    let Some((name, slowest)) = slowest else { return };
+    let Some((_, slowest)) = slowest else { return };
     sample.metrics.set("disk_latency_ms", slowest.latency_ms);
-    sample.set_subject("disk_latency_ms", &display_name(root, name));
+    // Among equally slow devices, the reason names the last.
+    for (name, disk) in disks.iter().rev() {
+        sample.add_measured("disk_latency_ms", &display_name(root, name), disk.latency_ms);
+    }
     let own = disks.iter().filter(|(name, _)| !STACKED.iter().any(|kind| name.starts_with(kind)));
     let moved = own.fold(0.0, |sum, (_, disk)| sum + disk.read_per_sec + disk.written_per_sec);
     sample.metrics.set("disk_io_bytes_per_sec", moved);

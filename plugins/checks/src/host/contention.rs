@@ -174,7 +174,7 @@ impl Resource {
         sample.add_fact(&title, &format!("{top} uses the most"));
         // The full paths of containers are longer than a reason allows.
         let subject = format!("top cgroup: {}", top.rsplit('/').next().unwrap_or(top));
-        self.triggers.iter().for_each(|(metric, _)| sample.set_subject(metric, &subject));
+        self.triggers.iter().for_each(|(metric, _)| sample.set_hint(metric, &subject));
         sample.series.push("node_contention_info", &[("kind", self.name), ("cgroup", top)], 1.0);
         let name = format!("{}_contention", self.name);
         let mut table = Table::new(&name, &title, &[("cgroup", ""), self.column]);

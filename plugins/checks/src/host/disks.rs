@@ -161,22 +161,23 @@ fn report_errors(disks: &[(Mount, Usage)], sample: &mut Sample) {
 fn usages(disks: &[(Mount, Usage)], thresholds: &BTreeSet<String>, sample: &mut Sample) {
     let spaces = fullest_first(disks, space_usage);
     let inodes = fullest_first(disks, inode_usage);
-    if let Some((point, usage)) = spaces.first() {
+    if let Some((_, usage)) = spaces.first() {
         sample.metrics.disk_usage_percent = Some(*usage);
-        sample.set_subject(SPACE, &point.to_string_lossy());
     }
-    if let Some((point, usage)) = inodes.first() {
+    if let Some((_, usage)) = inodes.first() {
         sample.metrics.set(INODES, *usage);
-        sample.set_subject(INODES, &point.to_string_lossy());
     }
     let each =
         spaces.iter().map(|disk| (SPACE, disk)).chain(inodes.iter().map(|disk| (INODES, disk)));
+    for (family, (point, usage)) in each.clone() {
+        sample.add_measured(family, &point.to_string_lossy(), *usage);
+    }
     let mut metrics = Vec::new();
     for (family, (point, usage)) in each.take(MAX_PER_DISK_METRICS) {
         let name = metric_name(family, point);
         // If two mount points map to the same name, the fuller disk wins.
         if !sample.subjects.contains_key(&name) {
-            sample.set_subject(&name, &point.to_string_lossy());
+            sample.add_measured(&name, &point.to_string_lossy(), *usage);
             metrics.push((name, *usage));
         }
     }
@@ -184,9 +185,12 @@ fn usages(disks: &[(Mount, Usage)], thresholds: &BTreeSet<String>, sample: &mut 
         let Usage::Known(state) = usage else { continue };
         for (family, usage) in [(SPACE, space_usage(state)), (INODES, inode_usage(state))] {
             let name = metric_name(family, &disk.point);
-            if thresholds.contains(&name) && !sample.subjects.contains_key(&name) {
-                sample.set_subject(&name, &disk.point.to_string_lossy());
-                metrics.extend(usage.map(|usage| (name, usage)));
+            if let Some(usage) = usage
+                && thresholds.contains(&name)
+                && !sample.subjects.contains_key(&name)
+            {
+                sample.add_measured(&name, &disk.point.to_string_lossy(), usage);
+                metrics.push((name, usage));
             }
         }
     }

@@ -90,7 +90,7 @@ impl Interfaces {
                 errors += rates.errors;
                 if rates.errors > most_errors {
                     most_errors = rates.errors;
-                    sample.set_subject("network_errors_per_sec", name);
+                    sample.set_hint("network_errors_per_sec", name);
                 }
             }
             if is_device(name) {

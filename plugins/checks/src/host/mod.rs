@@ -32,6 +32,7 @@ mod statvfs;
 mod tests;
 mod units;
 mod updates;
+mod vanished;
 mod volumes;
 
 use std::{cmp::Reverse, collections::BTreeSet, sync::Arc, time::Duration};
@@ -44,7 +45,7 @@ use kit::{
 };
 use model::{
     Metrics, Miss, Outcome, Policy, ResourceId, Severity, WallTime, details::Details,
-    health::append_subject, kind::Check, outcome::sanitize,
+    facts::Subject, kind::Check, outcome::sanitize,
 };
 use parking_lot::Mutex;
 use tokio::time::Instant;
@@ -61,6 +62,7 @@ use self::{
     sampler::{Sampler, Timed},
     series::HostSeries,
     updates::Updates,
+    vanished::Vanished,
 };
 use crate::{
     assessor::Assessor,
@@ -115,6 +117,7 @@ impl Prober for Host {
             thresholds,
             ignored: Ignored(check.ignore),
             inventory: Mutex::new(None),
+            vanished: Mutex::default(),
             last: Mutex::new(None),
             assessor: self.findings.clone().map(|store| Assessor::new(store, context.spec, "")),
         }))
@@ -132,6 +135,7 @@ struct HostProbe {
     ignored: Ignored,
     /// `None` before the first check.
     inventory: Mutex<Option<Inventory>>,
+    vanished: Mutex<Vanished>,
     last: Mutex<Option<Timed>>,
     assessor: Option<Assessor>,
 }
@@ -165,9 +169,16 @@ impl HostProbe {
                 diagnosis.add_not_monitored(&format!("{part}: {reason}"));
             }
         }
+        // The most important faults come first, because the end of a long message or list is cut off.
+        faults.sort_by_key(|fault| Reverse(fault.severity));
+        let mut metrics = sample.metrics.clone();
+        let facts = metrics.facts_mut();
+        facts.faults.extend(faults.iter().map(Fault::reported));
+        facts.faults.extend(self.vanished.lock().update(&faults, sample, at));
+        facts.subjects = subjects(sample, &self.policy);
         ProbeResult::Diagnosed {
-            outcome: evaluate(sample, faults, &self.policy).sanitized(),
-            metrics: sample.metrics.clone().sanitized(),
+            outcome: evaluate(sample, faults).sanitized(),
+            metrics: metrics.sanitized(),
             diagnosis: Arc::new(diagnosis),
         }
     }
@@ -199,12 +210,9 @@ impl Probe for HostProbe {
     }
 }
 
-fn evaluate(sample: &Sample, mut faults: Vec<Fault>, policy: &Policy) -> Outcome {
-    // The most important parts come first, because the end of a long message is cut off.
-    faults.sort_by_key(|fault| Reverse(fault.severity));
-    let severity = faults.first().map(|worst| worst.severity);
+fn evaluate(sample: &Sample, faults: Vec<Fault>) -> Outcome {
+    let severity = faults.iter().map(|fault| fault.severity).max();
     let mut parts: Vec<String> = faults.into_iter().map(|fault| fault.reason).collect();
-    parts.extend(Some(subjects(sample, policy)).filter(|subjects| !subjects.is_empty()));
     parts.extend_from_slice(&sample.problems);
     match severity {
         Some(severity) => Outcome::Failed { severity, reason: parts.join("; ") },
@@ -212,19 +220,15 @@ fn evaluate(sample: &Sample, mut faults: Vec<Fault>, policy: &Policy) -> Outcome
     }
 }
 
-/// Formats the subjects of the metrics that are beyond a threshold or within its hysteresis, the worst first.
-fn subjects(sample: &Sample, policy: &Policy) -> String {
-    let level = |metric: &str| {
-        policy
-            .threshold_for(metric)?
-            .violated(sample.metrics.get(metric)?, Some(Severity::Critical))
+/// Returns the subjects of the metrics that have a threshold. The list is bounded, so the metrics that are beyond a
+/// limit or within its hysteresis come first.
+fn subjects(sample: &Sample, policy: &Policy) -> Vec<Subject> {
+    let with_level = |(metric, subjects): (&String, _)| {
+        let value = sample.metrics.get(metric)?;
+        Some((policy.threshold_for(metric)?.violated(value, Some(Severity::Critical)), subjects))
     };
-    let mut violated: Vec<_> =
-        sample.subjects.iter().filter(|(metric, _)| level(metric).is_some()).collect();
-    violated.sort_by_key(|(metric, _)| Reverse(level(metric)));
-    let mut text = String::new();
-    for (metric, subject) in violated {
-        append_subject(&mut text, metric, subject);
-    }
-    text
+    let mut judged: Vec<(_, &Vec<Subject>)> =
+        sample.subjects.iter().filter_map(with_level).collect();
+    judged.sort_by_key(|(level, _)| Reverse(*level));
+    judged.into_iter().flat_map(|(_, subjects)| subjects.iter().cloned()).collect()
 }

@@ -34,7 +34,8 @@ pub(super) fn read(root: &Root, disks: &[String], sample: &mut Sample) {
             let is_rebuilding = matches!(activity.as_str(), "recover" | "reshape");
             let end = if is_rebuilding { " and is rebuilding" } else { "" };
             sample.problems.push(format!("RAID array {problem}{end}"));
-            if is_rebuilding { &mut rebuilding } else { &mut degraded }.push(problem);
+            if is_rebuilding { &mut rebuilding } else { &mut degraded }
+                .push((name.clone(), problem));
         }
         for (series, value) in [("node_md_degraded", missing), ("node_md_disks_required", required)]
         {
@@ -51,8 +52,12 @@ pub(super) fn read(root: &Root, disks: &[String], sample: &mut Sample) {
         ]);
     }
     if !table.rows.is_empty() {
-        sample.set_count("raid_arrays_degraded", &degraded);
-        sample.set_count("raid_arrays_rebuilding", &rebuilding);
+        for (metric, arrays) in
+            [("raid_arrays_degraded", degraded), ("raid_arrays_rebuilding", rebuilding)]
+        {
+            let (names, problems): (Vec<_>, Vec<_>) = arrays.into_iter().unzip();
+            sample.set_described_count(metric, &names, &problems.join(", "));
+        }
     }
     sample.add_table(table);
 }

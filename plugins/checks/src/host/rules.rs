@@ -1,6 +1,6 @@
 //! The faults of a host that need no threshold, and the `ignore` list that turns them off.
 
-use model::Severity;
+use model::{Millis, Severity, observation};
 
 /// A kind of fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -50,6 +50,17 @@ pub(super) struct Fault {
     pub(super) severity: Severity,
     /// It has no measured value, because each change of a reason is an event.
     pub(super) reason: String,
+}
+
+impl Fault {
+    /// Returns the form that a result carries.
+    pub(super) fn reported(&self) -> observation::Fault {
+        let fault = observation::Fault::new(self.rule.name(), &self.reason).about(&self.part);
+        match self.severity {
+            Severity::Warning => fault.warning(Millis(0)),
+            Severity::Critical => fault.critical(Millis(0)),
+        }
+    }
 }
 
 /// The names of the rules and parts that a check ignores. A final `*` matches any text.

@@ -6,6 +6,7 @@ use kit::series::Samples;
 use model::{
     Metrics,
     details::Table,
+    facts::{MAX_SUBJECTS, Subject, SubjectRole},
     metrics::{MAX_EXTRA, MAX_NAME},
     outcome::sanitize,
 };
@@ -23,8 +24,8 @@ pub(super) struct Sample {
     pub(super) metrics: Metrics,
     /// The metrics of single disks and interfaces, by priority. A host with many has to omit the last.
     pub(super) optional: Vec<(String, f64)>,
-    /// The file system, device, unit or cgroup behind each metric, for the reasons of thresholds.
-    pub(super) subjects: BTreeMap<String, String>,
+    /// The file systems, devices, units or cgroups behind each metric, worst first.
+    pub(super) subjects: BTreeMap<String, Vec<Subject>>,
     pub(super) series: Samples,
     pub(super) facts: Vec<(String, String)>,
     pub(super) tables: Vec<Table>,
@@ -52,16 +53,40 @@ impl Sample {
         self.not_monitored.insert(part.to_owned(), reason.to_owned());
     }
 
-    pub(super) fn set_subject(&mut self, metric: &str, subject: &str) {
-        self.subjects.insert(metric.to_owned(), subject.to_owned());
+    /// Adds a part of a metric that is the highest value of its parts.
+    pub(super) fn add_measured(&mut self, metric: &str, name: &str, value: f64) {
+        self.add_subject(metric, name, value, SubjectRole::Measured);
     }
 
-    /// Sets a metric to the number of items, which are its subject.
-    pub(super) fn set_count(&mut self, metric: &str, items: &[String]) {
-        self.metrics.set(metric, count(items.len()));
-        if !items.is_empty() {
-            self.set_subject(metric, &items.join(", "));
+    /// Sets a text for the reason of a metric's threshold. A change of it is no new fault.
+    pub(super) fn set_hint(&mut self, metric: &str, text: &str) {
+        self.subjects.remove(metric);
+        self.add_subject(metric, text, 0.0, SubjectRole::Hint);
+    }
+
+    /// Sets a metric to the number of parts, which are its subjects.
+    pub(super) fn set_count(&mut self, metric: &str, names: &[String]) {
+        self.set_described_count(metric, names, &names.join(", "));
+    }
+
+    /// Like [`Self::set_count`], with a text about the parts for the reason.
+    pub(super) fn set_described_count(&mut self, metric: &str, names: &[String], text: &str) {
+        self.metrics.set(metric, count(names.len()));
+        if !names.is_empty() {
+            self.set_hint(metric, text);
         }
+        for name in names {
+            self.add_subject(metric, name, 1.0, SubjectRole::Counted);
+        }
+    }
+
+    fn add_subject(&mut self, metric: &str, name: &str, value: f64, role: SubjectRole) {
+        let subjects = self.subjects.entry(metric.to_owned()).or_default();
+        let position = subjects
+            .partition_point(|known| known.role == SubjectRole::Hint || known.value >= value);
+        let subject = Subject { metric: metric.to_owned(), name: name.to_owned(), value, role };
+        subjects.insert(position, subject);
+        subjects.truncate(MAX_SUBJECTS);
     }
 
     /// Adds an optional metric, unless thresholds could not name it.

@@ -66,8 +66,8 @@ pub(super) fn read(root: &Root, sample: &mut Sample) {
         };
         if sample.metrics.get(METRIC) < Some(hottest.celsius) {
             sample.metrics.set(METRIC, hottest.celsius);
-            sample.set_subject(METRIC, &chip);
         }
+        sample.add_measured(METRIC, &chip, hottest.celsius);
         let too_hot = sensors.iter().find(|sensor| sensor.is_too_hot());
         if let Some(limit) = too_hot.and_then(|sensor| sensor.limit) {
             let reason = format!("{chip} has reached its temperature limit of {limit:.0} °C");

@@ -267,7 +267,8 @@ async fn next_chunk(
 
 fn timeout_error(response: &HttpResponse) -> ProbeError {
     let (peer, progress) = (response.peer().address(), response.progress());
-    ProbeError::failed(format!("timed out {} {progress} ({peer})", Phase::Body))
+    ProbeError::timed_out(Phase::Body, peer)
+        .map_reason(|_| format!("timed out {} {progress} ({peer})", Phase::Body))
 }
 
 fn evaluate_all(checks: &[BodyCheck], body: RawBody, until: Clock) -> Result<(), ProbeError> {

@@ -41,7 +41,7 @@ use client::{
 };
 use futures_util::future::BoxFuture;
 use hyper::{HeaderMap, Request, body::Bytes};
-use kit::{CheckContext, CheckKind, Probe, ProbeResult, Prober, Shared, conclude};
+use kit::{CheckContext, CheckKind, Probe, ProbeResult, Prober, Shared};
 use model::{Metrics, Outcome, spec::Origin};
 use tokio::time::Instant;
 
@@ -270,6 +270,16 @@ impl HttpProbe {
         judged.map_or_else(Outcome::passed, |expiry| expiry.verdict(min_days))
     }
 
+    fn conclude(
+        &self,
+        result: Result<Outcome, ProbeError>,
+        measurements: &Measurements,
+        budget: Budget,
+    ) -> ProbeResult {
+        let metrics = measurements.metrics(budget);
+        crate::expiry::conclude(result, metrics, measurements.expiry.as_ref(), self.plan.min_days)
+    }
+
     fn check_status(&self, hop: &Hop, response: &HttpResponse) -> Result<(), ProbeError> {
         let status = response.status();
         if !self.plan.status.iter().any(|range| (range.from..=range.to).contains(&status)) {
@@ -306,7 +316,7 @@ impl Probe for HttpProbe {
             let budget = Budget::until(deadline);
             let mut measurements = Measurements::default();
             let result = self.execute(budget, &mut measurements).await;
-            conclude(result, measurements.metrics(budget))
+            self.conclude(result, &measurements, budget)
         })
     }
 }

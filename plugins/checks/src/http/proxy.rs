@@ -12,7 +12,7 @@ use client::{
 };
 use hyper::header::HeaderValue;
 use kit::Shared;
-use model::Miss;
+use model::{Miss, attempt::Cause};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::TcpStream,
@@ -78,8 +78,10 @@ impl Proxy {
     ) -> Result<(TcpStream, SocketAddr), ProbeError> {
         let authorization = self.authorization(shared, budget).await?;
         let (mut stream, address) = self.dial(dialer, budget, timings).await?;
-        let late =
-            || ProbeError::failed(format!("timed out connecting to {target} through the proxy"));
+        let late = || {
+            let reason = format!("timed out connecting to {target} through the proxy");
+            ProbeError::unreached(Phase::Connecting, Cause::TimedOut, target, reason)
+        };
         let connecting = send_connect(&mut stream, target, authorization.as_ref(), address);
         let status = budget.run(connecting, late).await?;
         check_connect_status(status, target).map(|()| (stream, address))
@@ -96,7 +98,8 @@ fn check_connect_status(status: u16, target: &str) -> Result<(), ProbeError> {
     match status {
         200..=299 => Ok(()),
         502..=504 => {
-            Err(ProbeError::failed(format!("the proxy cannot reach {target}: status {status}")))
+            let reason = format!("the proxy cannot reach {target}: status {status}");
+            Err(ProbeError::unreached(Phase::Connecting, Cause::Unreachable, target, reason))
         }
         407 => Err(auth_required()),
         _ => Err(ProbeError::missed(

@@ -52,24 +52,16 @@ pub(super) fn unexpected_status(
 
 /// Prefixes a failure with the request. Misses are not about the target and stay unchanged.
 pub(super) fn with_request(hop: &Hop, error: ProbeError) -> ProbeError {
-    match error {
-        ProbeError::Failed { severity, reason } => {
-            let reason = format!("{} {}: {reason}", hop.method, display_url(&hop.url));
-            ProbeError::Failed { severity, reason }
-        }
-        missed => missed,
-    }
+    error.map_reason(|reason| format!("{} {}: {reason}", hop.method, display_url(&hop.url)))
 }
 
 /// Suggests `http://` if an `https://` URL points to a plain-text port.
 pub(super) fn with_scheme_hint(hop: &Hop, error: ProbeError) -> ProbeError {
-    match error {
-        ProbeError::Failed { severity, reason } if reason == NOT_TLS => {
-            let reason = format!("{reason}; check the port, or use an http:// URL");
-            with_request(hop, ProbeError::Failed { severity, reason })
-        }
-        other => other,
+    if !matches!(&error, ProbeError::Failed { reason, .. } if reason == NOT_TLS) {
+        return error;
     }
+    let hint = "check the port, or use an http:// URL";
+    with_request(hop, error.map_reason(|reason| format!("{reason}; {hint}")))
 }
 
 /// Formats the origin and the path of an HTTP URL.

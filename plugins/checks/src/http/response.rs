@@ -84,11 +84,7 @@ impl HttpResponse {
                 self.received += chunk.as_ref().map_or(0, Bytes::len);
                 Ok(chunk)
             }
-            Err(ProbeError::Failed { severity, reason }) => {
-                let reason = format!("{reason} {}", self.progress());
-                Err(ProbeError::Failed { severity, reason })
-            }
-            Err(missed) => Err(missed),
+            Err(error) => Err(error.map_reason(|reason| format!("{reason} {}", self.progress()))),
         }
     }
 

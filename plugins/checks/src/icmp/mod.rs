@@ -15,11 +15,12 @@ use std::{net::SocketAddr, sync::Arc};
 use client::{
     Budget, Phase, ProbeError,
     dial::{Endpoint, Host},
+    error::unreached,
     timings::{Timings, millis, put},
 };
 use futures_util::future::BoxFuture;
 use kit::{CheckContext, CheckKind, Probe, ProbeResult, Prober, Shared, conclude};
-use model::{Metrics, Outcome, Severity, spec::Origin};
+use model::{Metrics, Outcome, Severity, attempt::Cause, spec::Origin};
 use tokio::time::Instant;
 
 use self::series::PingStats;
@@ -173,15 +174,21 @@ impl IcmpProbe {
         let count = self.count;
         let plural = if count == 1 { "" } else { "s" };
         let address = address.ip();
-        let reason = match (&ping_stats.unreachable_reason, ping_stats.received()) {
-            (Some(rejection), 0) => rejection.clone(),
-            (None, 0) => format!("no reply to {count} echo request{plural} ({address})"),
+        let (cause, reason) = match (&ping_stats.unreachable_reason, ping_stats.received()) {
+            (Some(rejection), 0) => (Cause::Unreachable, rejection.clone()),
+            (None, 0) => {
+                (Cause::Lost, format!("no reply to {count} echo request{plural} ({address})"))
+            }
             (_, responded) => {
                 let lost = usize::from(count) - responded;
-                format!("{lost} of {count} echo requests were lost ({address})")
+                (Cause::Lost, format!("{lost} of {count} echo requests were lost ({address})"))
             }
         };
-        Err(ProbeError::Failed { severity, reason })
+        Err(ProbeError::Failed {
+            severity,
+            reason,
+            attempt: unreached(Phase::Waiting, cause, address),
+        })
     }
 }
 

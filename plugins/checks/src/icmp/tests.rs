@@ -98,7 +98,7 @@ fn reason_reports_the_loss_or_the_routers_error() {
         (series(0, Some("host unreachable: 127.0.0.1")), "host unreachable: 127.0.0.1"),
         (series(1, Some("host unreachable")), "2 of 3 echo requests were lost (127.0.0.1)"),
     ] {
-        assert_eq!(probe.check_loss(&ping_stats, HERE), Err(ProbeError::failed(expected)));
+        assert_eq!(probe.check_loss(&ping_stats, HERE).unwrap_err().into_detail(), expected);
     }
     assert_eq!(probe.check_loss(&series(3, None), HERE), Ok(()));
     let tolerant = self::probe(3, 40.0);

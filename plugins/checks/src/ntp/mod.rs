@@ -19,7 +19,7 @@ use client::{
 };
 use futures_util::future::BoxFuture;
 use kit::{CheckContext, CheckKind, Probe, ProbeResult, Prober, Shared, conclude};
-use model::{Metrics, Millis, Miss, Outcome, spec::Origin};
+use model::{Metrics, Millis, Miss, Outcome, observation::Fault, spec::Origin};
 use tokio::{
     net::UdpSocket,
     time::{Instant, timeout},
@@ -82,30 +82,40 @@ impl NtpProbe {
         Err(peers.exhausted(error))
     }
 
-    fn evaluate(&self, sample: &Sample) -> Outcome {
+    fn faults(&self, sample: &Sample) -> Vec<Fault> {
+        let mut faults = Vec::new();
+        let mut add = |code, reason: String, value, limit| {
+            faults.push(Fault::new(code, reason).warning(Millis(0)).measuring(value, Some(limit)));
+        };
         let (offset, stratum) = (sample.offset_ms.abs(), sample.stratum);
         // An asymmetric path, or a busy monitor, shifts the offset by up to half of the delay.
         let at_least = offset - sample.delay_ms / 2.0;
         if let Some(max) = self.check.max_offset.filter(|max| at_least > millis(max.as_duration()))
         {
             let direction = if sample.offset_ms > 0.0 { "ahead of" } else { "behind" };
-            return Outcome::warning(format!(
+            let reason = format!(
                 "the server's clock is {offset:.0} ms {direction} the monitor's; the limit is {max}"
-            ));
+            );
+            add("offset", reason, offset.round(), millis(max.as_duration()));
         }
         let max = self.check.max_root_distance.unwrap_or(MAX_ROOT_DISTANCE);
         if max > Millis(0) && sample.root_distance_ms > millis(max.as_duration()) {
-            return Outcome::warning(format!(
+            let reason = format!(
                 "the server's root distance is {:.0} ms, so clients may reject it; the limit is {max}",
                 sample.root_distance_ms
-            ));
+            );
+            add(
+                "root_distance",
+                reason,
+                sample.root_distance_ms.round(),
+                millis(max.as_duration()),
+            );
         }
-        match self.check.max_stratum.filter(|max| stratum > *max) {
-            Some(max) => {
-                Outcome::warning(format!("the server has stratum {stratum}; the limit is {max}"))
-            }
-            None => Outcome::passed(),
+        if let Some(max) = self.check.max_stratum.filter(|max| stratum > *max) {
+            let reason = format!("the server has stratum {stratum}; the limit is {max}");
+            add("stratum", reason, stratum.into(), max.into());
         }
+        faults
     }
 }
 
@@ -166,7 +176,14 @@ impl Probe for NtpProbe {
                     put(&mut metrics, name, (value * 1e3).round() / 1e3);
                 }
             }
-            conclude(sample.map(|sample| self.evaluate(&sample)), metrics)
+            let result = sample.map(|sample| {
+                let faults = self.faults(&sample);
+                let Some(first) = faults.first() else { return Outcome::passed() };
+                let outcome = Outcome::warning(&first.reason);
+                metrics.facts_mut().faults = faults;
+                outcome
+            });
+            conclude(result, metrics)
         })
     }
 }

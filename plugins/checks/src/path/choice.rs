@@ -59,7 +59,7 @@ pub(super) async fn first_to_reply(
         }
     }
     let choice = silent.map(|flow| Choice { flow, is_inconclusive });
-    choice.ok_or_else(|| error.unwrap_or(ProbeError::failed("the host has no address")))
+    choice.ok_or_else(|| error.unwrap_or(ProbeError::no_address("the host has no address")))
 }
 
 fn is_icmp_denied(error: &io::Error, flow: &Flow) -> bool {

@@ -2,8 +2,9 @@
 
 use std::net::IpAddr;
 
+use client::{Phase, error::unreached};
 use kit::series::Samples;
-use model::{Metrics, Outcome, Severity, WallTime, details::Table};
+use model::{Metrics, Outcome, Severity, WallTime, attempt::Cause, details::Table};
 use serde_json::Value;
 
 use super::{
@@ -37,6 +38,9 @@ impl Summary<'_> {
             ("loss_hop", fault.as_ref().and_then(|(_, hop)| hop.map(f64::from))),
         ] {
             value.into_iter().for_each(|value| metrics.set(name, rounded(value)));
+        }
+        if fault.is_some() {
+            metrics.set_attempt(unreached(Phase::Waiting, Cause::Lost, self.destination));
         }
         fault
             .map(|(outcome, _)| outcome)

@@ -17,7 +17,7 @@ use crate::machine::runs_on;
 
 const DEFAULT_RATE: u32 = 200;
 /// The ports of remote access, file sharing, mail, web servers, databases, queues and container platforms.
-const COMMON_PORTS: [u16; 80] = [
+pub(super) const COMMON_PORTS: [u16; 80] = [
     21, 22, 23, 25, 53, 80, 88, 110, 111, 135, 139, 143, 179, 389, 443, 445, 465, 502, 515, 554,
     587, 631, 636, 873, 993, 995, 1080, 1433, 1521, 1723, 1883, 2049, 2181, 2222, 2375, 2376, 2379,
     3000, 3128, 3306, 3389, 4444, 5000, 5060, 5432, 5601, 5672, 5900, 5984, 5985, 5986, 6000, 6379,

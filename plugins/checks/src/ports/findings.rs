@@ -8,15 +8,17 @@ use std::{
     sync::Arc,
 };
 
-use client::ProbeError;
+use client::{Phase, ProbeError, error::unreached};
 use kit::{ProbeResult, conclude};
 use model::{
-    Metrics, Outcome, WallTime,
+    Metrics, Millis, Outcome, WallTime,
+    attempt::{Attempt, Cause},
     diagnosis::Diagnosis,
+    observation::{Fault, MAX_FAULTS},
     ports::{Inventory, Listener, MAX_PORTS, Port},
 };
 
-use super::{declared::PortsCheck, scan::State};
+use super::{declared::PortsCheck, scan::State, selection::Selection};
 use crate::machine::count;
 
 /// Maximum number of ports that a reason names.
@@ -32,6 +34,7 @@ pub(super) struct Findings {
     pub(super) closed: BTreeMap<Port, &'static str>,
     /// The scanned addresses; empty for this machine's listeners.
     addresses: String,
+    first_address: Option<IpAddr>,
     /// The ports that are open on only some of the addresses, each with the first of those.
     partial: BTreeMap<Port, IpAddr>,
     refused: usize,
@@ -48,7 +51,8 @@ impl Findings {
             }
         }
         let addresses = list(scans.iter().map(|(address, _)| address.to_string()));
-        let mut findings = Self { addresses, ..Self::default() };
+        let first_address = scans.first().map(|(address, _)| *address);
+        let mut findings = Self { addresses, first_address, ..Self::default() };
         for (port, states) in merged {
             findings.add(port, &states);
         }
@@ -74,7 +78,7 @@ impl Findings {
     /// Returns the result. Its diagnosis has the open ports, for [`super::review`].
     pub(super) fn conclude(self, check: &PortsCheck, mut metrics: Metrics) -> ProbeResult {
         let expected = check.expected();
-        if !self.addresses.is_empty() {
+        if let Some(address) = self.first_address {
             metrics.set("refused_ports", count(self.refused));
             metrics.set("silent_ports", count(self.silent));
             let must_be_closed = check.expect.is_some() && expected.is_empty();
@@ -83,34 +87,49 @@ impl Findings {
                     "no scanned port of {} responds: the host is down, or a firewall drops all of them",
                     self.addresses
                 );
-                return conclude(Err(ProbeError::failed(reason)), metrics);
+                return conclude(Err(ProbeError::of(self.attempt(address), reason)), metrics);
+            }
+            if expected.iter().any(|port| !self.open.contains_key(port)) {
+                metrics.set_attempt(self.attempt(address));
             }
         }
         let missing = self.missing(&expected);
         metrics.set("open_ports", count(self.open.len()));
         metrics.set("missing_ports", count(missing.len()));
-        let outcome = self.outcome(missing).sanitized();
+        let outcome = self.outcome(&missing).sanitized();
+        for (port, problem) in missing.iter().take(MAX_FAULTS) {
+            let fault = Fault::new("missing_port", format!("expected {problem}"));
+            metrics.facts_mut().faults.push(fault.about(port.to_string()).critical(Millis(0)));
+        }
         if self.open.len() > MAX_PORTS {
             return conclude(Ok(outcome), metrics);
         }
         let mut diagnosis = Inventory { open: self.open, ..Inventory::default() }.encode();
         let note = |(port, address)| (format!("{ADDRESS} {port} {address}"), WallTime(0));
         diagnosis.conditions.extend(self.partial.into_iter().map(note));
+        diagnosis.conditions.push(Selection::of(check).condition());
         ProbeResult::Diagnosed { outcome, metrics, diagnosis: Arc::new(diagnosis) }
     }
 
-    fn missing(&self, expected: &BTreeSet<Port>) -> Vec<String> {
-        let why = |port: &Port| self.closed.get(port).copied().unwrap_or("has no listener");
-        let missing = expected.iter().filter(|port| !self.open.contains_key(port));
-        missing.map(|port| format!("port {port} {}", why(port))).collect()
+    /// Returns the attempt behind a port that is not open. A firewall on this node's path can drop or refuse it too.
+    fn attempt(&self, address: IpAddr) -> Attempt {
+        let cause = if self.silent > 0 { Cause::TimedOut } else { Cause::Refused };
+        unreached(Phase::Connecting, cause, address)
     }
 
-    fn outcome(&self, missing: Vec<String>) -> Outcome {
+    fn missing(&self, expected: &BTreeSet<Port>) -> Vec<(Port, String)> {
+        let why = |port: &Port| self.closed.get(port).copied().unwrap_or("has no listener");
+        let missing = expected.iter().filter(|port| !self.open.contains_key(port));
+        missing.map(|port| (*port, format!("port {port} {}", why(port)))).collect()
+    }
+
+    fn outcome(&self, missing: &[(Port, String)]) -> Outcome {
         let on = if self.addresses.is_empty() { "" } else { " on " };
         let place = format!("{on}{}", self.addresses);
         let message = match self.open.len() {
             _ if !missing.is_empty() => {
-                return Outcome::critical(format!("expected {}{place}", list(missing)));
+                let problems = list(missing.iter().map(|(_, problem)| problem.clone()));
+                return Outcome::critical(format!("expected {problems}{place}"));
             }
             0 => format!("no port is open{place}"),
             1..=MAX_PORTS => {

@@ -9,6 +9,7 @@ mod listeners;
 mod ranges;
 mod review;
 mod scan;
+mod selection;
 #[cfg(test)]
 mod tests;
 

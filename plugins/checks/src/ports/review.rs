@@ -1,8 +1,8 @@
 //! Compares the open ports with those that are expected or accepted. It runs on the leader of the resource's shard,
 //! which has the stored state wherever the scan ran.
 //!
-//! Invariant: only the first scan of a target sets its baseline. A port that opens later is a warning from its second
-//! sighting until it is accepted or closed.
+//! Invariant: only the first scan of a port adds it to the baseline. A port that opens later is a warning from its
+//! second sighting until it is accepted or closed.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -11,15 +11,17 @@ use std::{
 
 use kit::ProbeResult;
 use model::{
-    Outcome, Resource, WallTime,
+    Millis, Outcome, Resource, WallTime,
     diagnosis::Diagnosis,
     kind::open,
-    ports::{Decision, Inventory, Port},
+    observation::Fault,
+    ports::{Decision, Inventory, MAX_PORTS, Port},
 };
 
 use super::{
     declared::PortsCheck,
     findings::{address_of, list},
+    selection::Selection,
 };
 use crate::machine::count;
 
@@ -44,6 +46,16 @@ pub fn review(
         None if check.expect.is_none() => current.open.keys().copied().collect(),
         None => BTreeSet::new(),
     };
+    // The scan may have started before the declaration changed.
+    let selection = Selection::decode(diagnosis).unwrap_or_else(|| Selection::of(&check));
+    let stored = resource.state.diagnosis.as_deref().and_then(Selection::decode);
+    if let Some(earlier) = stored.filter(|_| check.expect.is_none()) {
+        let has_host = check.host.is_some();
+        let first_seen =
+            current.open.keys().filter(|port| !earlier.covers(**port, &selection, has_host));
+        let capacity = MAX_PORTS.saturating_sub(current.baseline.len());
+        current.baseline.extend(first_seen.take(capacity));
+    }
     let before = previous.map(|previous| previous.open).unwrap_or_default();
     for (port, listener) in &mut current.open {
         listener.since = before.get(port).map_or(now, |before| before.since);
@@ -54,6 +66,8 @@ pub fn review(
         current.open.keys().copied().filter(|port| !is_allowed(port)).collect();
     let is_confirmed = unexpected.iter().any(|port| before.contains_key(port));
     let (found, id) = (describe(&current, diagnosis, &unexpected), resource.id());
+    let has_passed = outcome.is_passed();
+    let mut metrics = metrics.clone().with("unexpected_ports", count(unexpected.len()));
     let outcome = match outcome.clone() {
         outcome if unexpected.is_empty() => outcome,
         Outcome::Failed { severity, reason } => {
@@ -64,18 +78,29 @@ pub fn review(
         }
         Outcome::Passed { .. } => Outcome::Passed { message: format!("{found}, seen once") },
     };
+    // An older agent lists no faults for its own failure, which these would then displace.
+    if !outcome.is_passed() && (has_passed || !metrics.facts().faults.is_empty()) {
+        let fails_at_first_sighting = has_passed && !is_confirmed;
+        let failing =
+            unexpected.iter().filter(|port| fails_at_first_sighting || before.contains_key(port));
+        metrics.facts_mut().faults.extend(failing.map(|port| {
+            let fault = Fault::new("unexpected_port", describe(&current, diagnosis, &[*port]));
+            fault.about(port.to_string()).warning(Millis(0))
+        }));
+    }
+    let mut diagnosis = current.encode();
+    diagnosis.conditions.push(selection.condition());
     ProbeResult::Diagnosed {
         outcome: outcome.sanitized(),
-        metrics: metrics.clone().with("unexpected_ports", count(unexpected.len())),
-        diagnosis: Arc::new(current.encode()),
+        metrics: metrics.sanitized(),
+        diagnosis: Arc::new(diagnosis),
     }
 }
 
 /// Returns true if one failure cannot change the status. A first sighting then counts towards `failures`, so that the
 /// warning does not take a third scan.
 fn tolerates_a_failure(resource: &Resource) -> bool {
-    let last = resource.state.health.last_result();
-    resource.spec.policy.failures > 1 && last.is_none_or(|last| last.starts_with("ok"))
+    resource.spec.policy.failures > 1 && resource.state.health.last_failure().is_none()
 }
 
 fn describe(inventory: &Inventory, scan: &Diagnosis, unexpected: &[Port]) -> String {

@@ -15,10 +15,10 @@ use client::{
     error::cause,
     graceful_close,
     timings::{Timings, millis, put},
-    tls::{CertificateKeys, ClientFiles, Identity, NOT_TLS, Session, Trust},
+    tls::{CertificateKeys, ClientFiles, Expiry, Identity, NOT_TLS, Session, Trust},
 };
 use futures_util::future::BoxFuture;
-use kit::{CheckContext, CheckKind, Probe, ProbeResult, Prober, Shared, conclude};
+use kit::{CheckContext, CheckKind, Probe, ProbeResult, Prober, Shared};
 use model::{Metrics, Outcome, origins::SecretDestination, spec::Origin};
 use tokio::time::{Instant, timeout_at};
 
@@ -99,6 +99,7 @@ impl TlsProbe {
         budget: Budget,
         timings: &mut Timings,
         metrics: &mut Metrics,
+        found_expiry: &mut Option<Expiry>,
     ) -> Result<Outcome, ProbeError> {
         let tls = &self.shared.client.tls;
         self.certificates.authorize(
@@ -130,6 +131,7 @@ impl TlsProbe {
         if let Some(expiry) = &expiry {
             put(metrics, "certificate_expiry_days", expiry.days_left());
         }
+        found_expiry.clone_from(&expiry);
         let closed = self.close(session, budget).await;
         verdict.and(closed)?;
         Ok(expiry.map_or_else(Outcome::passed, |expiry| expiry.verdict(self.min_days)))
@@ -173,15 +175,12 @@ impl TlsProbe {
 
     /// Suggests `starttls`: a server that starts in plain text responds to a handshake with its greeting.
     fn with_starttls_hint(&self, error: ProbeError) -> ProbeError {
-        match error {
-            ProbeError::Failed { severity, reason }
-                if self.starttls.is_none() && reason == NOT_TLS =>
-            {
-                let reason = format!("{reason}; if the server starts in plain text, set starttls");
-                ProbeError::Failed { severity, reason }
+        error.map_reason(|reason| match reason {
+            NOT_TLS if self.starttls.is_none() => {
+                format!("{reason}; if the server starts in plain text, set starttls")
             }
-            other => other,
-        }
+            other => other.to_owned(),
+        })
     }
 }
 
@@ -191,12 +190,13 @@ impl Probe for TlsProbe {
             let budget = Budget::until(deadline);
             let mut timings = Timings::default();
             let mut metrics = Metrics::default();
-            let result = self.execute(budget, &mut timings, &mut metrics).await;
+            let mut expiry = None;
+            let result = self.execute(budget, &mut timings, &mut metrics, &mut expiry).await;
             if !metrics.extra.contains_key("duration_ms") {
                 put(&mut metrics, "duration_ms", millis(budget.elapsed()));
             }
             timings.record(&mut metrics);
-            conclude(result, metrics)
+            crate::expiry::conclude(result, metrics, expiry.as_ref(), Some(self.min_days))
         })
     }
 }

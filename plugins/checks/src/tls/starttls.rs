@@ -74,9 +74,10 @@ pub(super) async fn negotiate(
         })
     };
     let late = || {
-        ProbeError::failed(format!(
+        let reason = format!(
             "timed out before TLS: no response in {name}; if the port starts with TLS, leave out starttls ({peer})"
-        ))
+        );
+        ProbeError::timed_out(Phase::Waiting, peer).map_reason(|_| reason)
     };
     budget.run(negotiation, late).await
 }

@@ -138,10 +138,13 @@ async fn read_greeting(
     let greeting = within(budget, wire.read()).await.and_then(|packet| Greeting::parse(&packet));
     let account = || Account::of(target.server.user.as_deref().unwrap_or_default());
     greeting.map_err(|error| match error {
-        Error::Timeout => ProbeError::failed(format!(
-            "timed out while waiting for the greeting ({}); the server is frozen or starting, or is not MySQL",
-            peer.address()
-        )),
+        Error::Timeout => {
+            let address = peer.address();
+            let reason = format!(
+                "timed out while waiting for the greeting ({address}); the server is frozen or starting, or is not MySQL"
+            );
+            ProbeError::timed_out(Phase::Waiting, address).map_reason(|_| reason)
+        }
         Error::TooLarge(_) => Error::Protocol.classify(peer, &account()),
         other => other.classify(peer, &account()),
     })

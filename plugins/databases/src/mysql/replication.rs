@@ -85,6 +85,7 @@ impl<'a> Channel<'a> {
 
     fn judge(&self, is_upstream: bool, collection: &mut Collection) {
         let source = self.source();
+        let channel = self.name();
         let advice = |thread, repair: &str| match self.error(thread) {
             Some(error) => format!("{repair}; {error}"),
             None if thread == "io" && self.is_reconnecting() => repair.to_owned(),
@@ -93,12 +94,12 @@ impl<'a> Channel<'a> {
         if self.text("slave_sql_running") != "Yes" {
             let advice = advice("sql", "fix the cause and run START REPLICA");
             let reason = format!("changes from {source} are not applied; {advice}");
-            collection.condition(REPLICA_STOPPED, reason);
+            collection.condition(REPLICA_STOPPED, reason).about(&channel);
         }
         if self.text("slave_io_running") != "Yes" {
             let advice = advice("io", "check the source and the network");
             let reason = format!("not connected to {source}; {advice}");
-            collection.condition(REPLICA_DISCONNECTED, reason).follows_upstream =
+            collection.condition(REPLICA_DISCONNECTED, reason).about(&channel).follows_upstream =
                 is_upstream && self.is_reconnecting();
         }
         if let Some(lag) = self.lag() {
@@ -106,7 +107,7 @@ impl<'a> Channel<'a> {
             let reason = format!(
                 "{behind} behind {source}; look for large transactions, locks or slow disks on the replica"
             );
-            collection.measure(REPLICA_LAG, lag, reason);
+            collection.measure(REPLICA_LAG, lag, reason).about(&channel);
         }
     }
 

@@ -95,7 +95,7 @@ pub(super) fn server_limits(rows: &Rows) -> Collection {
             "{used} of {} = {allowed} are in use; free some, or raise the setting",
             row.text("name")
         );
-        collection.measure(SERVER_LIMITS, 100.0 * used / allowed, reason);
+        collection.measure(SERVER_LIMITS, 100.0 * used / allowed, reason).about(row.text("name"));
     }
     collection
 }

@@ -114,10 +114,11 @@ async fn offers_tls(stream: &mut TcpStream, peer: &Peer) -> Result<bool, ProbeEr
 }
 
 fn no_response(peer: &Peer) -> ProbeError {
-    ProbeError::failed(format!(
-        "timed out while logging in to {}; the server is frozen or overloaded, or is not PostgreSQL",
-        peer.address()
-    ))
+    let address = peer.address();
+    let reason = format!(
+        "timed out while logging in to {address}; the server is frozen or overloaded, or is not PostgreSQL"
+    );
+    ProbeError::timed_out(Phase::Waiting, address).map_reason(|_| reason)
 }
 
 fn login_error(error: &Error, target: &Target, peer: &Peer) -> ProbeError {

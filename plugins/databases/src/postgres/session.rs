@@ -95,10 +95,13 @@ impl Session {
         self.is_usable = false;
         let result = timeout_at(budget.end(), self.exchange(&transaction(statement, limit))).await;
         let result = result.unwrap_or_else(|_| {
-            Err(QueryError::Broken(ProbeError::failed(format!(
-                "timed out while waiting for a query; {} is frozen, overloaded or unreachable",
-                self.peer.address()
-            ))))
+            let address = self.peer.address();
+            let reason = format!(
+                "timed out while waiting for a query; {address} is frozen, overloaded or unreachable"
+            );
+            Err(QueryError::Broken(
+                ProbeError::timed_out(Phase::Waiting, address).map_reason(|_| reason),
+            ))
         });
         self.is_usable = !matches!(result, Err(QueryError::Broken(_))) && !self.client.is_closed();
         result

@@ -86,6 +86,6 @@ fn judge(row: Row<'_>, has_errors: bool, collection: &mut Collection) -> &'stati
     };
     let name = row.text("subname");
     let reason = format!("subscription {name} is {state}, so its tables are stale; {advice}");
-    collection.condition(SUBSCRIPTION, reason);
+    collection.condition(SUBSCRIPTION, reason).about(name);
     state
 }

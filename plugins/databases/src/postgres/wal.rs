@@ -98,7 +98,7 @@ fn slot(collection: &mut Collection, row: Row<'_>, max_retained: Option<f64>) ->
         let reason = format!(
             "replication slot {name} is invalid, so its consumer cannot continue; drop the slot and rebuild the consumer"
         );
-        collection.condition(SLOT_LOST, reason);
+        collection.condition(SLOT_LOST, reason).about(name);
         return "lost";
     }
     if is_set(row, "active") {
@@ -111,7 +111,7 @@ fn slot(collection: &mut Collection, row: Row<'_>, max_retained: Option<f64>) ->
                 "replication slot {name} retains {} of WAL, because its consumer is connected but behind; check the consumer",
                 format_bytes(retained)
             );
-            collection.condition(SLOT_LAG, reason);
+            collection.condition(SLOT_LAG, reason).about(name);
         }
         return "active";
     }
@@ -120,7 +120,7 @@ fn slot(collection: &mut Collection, row: Row<'_>, max_retained: Option<f64>) ->
             "inactive replication slot {name} retains {} of WAL; start its consumer, or drop it with pg_drop_replication_slot",
             format_bytes(bytes)
         );
-        collection.measure(SLOT_RETENTION, bytes, reason);
+        collection.measure(SLOT_RETENTION, bytes, reason).about(name);
     }
     "inactive"
 }

@@ -187,6 +187,25 @@ fn a_restored_copy_stays_a_warning_and_a_second_address_is_no_problem() {
 }
 
 #[test]
+fn each_failing_rule_and_subject_is_a_fault() {
+    let mut collection = Collection::default();
+    for (name, percent) in [("logs", 85.0), ("idle", 3.0), ("data", 99.0)] {
+        collection.measure(FULL, percent, String::new()).about(name);
+    }
+    let mut sections = sections();
+    sections.store("state", Ok(collection));
+    let ProbeResult::Diagnosed { metrics, .. } = Cluster::default().decide("a", &sections) else {
+        panic!("no diagnosis");
+    };
+    let faults = metrics.facts().faults.iter().map(|one| (one.id(), one.value(), one.limit()));
+    let expected = [
+        (("full", Some("data")), Some(99.0), Some(95.0)),
+        (("full", Some("logs")), Some(85.0), Some(80.0)),
+    ];
+    assert_eq!(faults.collect::<Vec<_>>(), expected);
+}
+
+#[test]
 fn a_missing_grant_is_unknown_unless_a_rule_fails() {
     let decide = |percent: f64| {
         let mut collection =
@@ -234,6 +253,7 @@ async fn a_failing_query_loses_its_metrics_at_once_and_its_findings_later() {
         let left = sections.collections().next().unwrap();
         assert_eq!((left.metrics.len(), left.findings.len()), (0, findings));
         assert_eq!(left.notes, ["cannot read usage: timed out"]);
+        assert_eq!(sections.unmeasured().count(), 1 - findings);
     }
 }
 

@@ -7,15 +7,17 @@ use std::sync::Arc;
 use client::login::rejected;
 use kit::{ProbeResult, conclude};
 use model::{
-    HealthStatus, Metrics, Outcome, Resource, ResourceId, Severity, WallTime,
+    HealthStatus, Metrics, Millis, Outcome, Resource, ResourceId, Severity, WallTime,
     diagnosis::{Diagnosis, Member},
+    fault::{Ending, OpenFault},
+    observation::Fault,
 };
 
 use crate::{
     collection::Sections,
     replicas::{self, Expectation},
     rules::{Conditions, Finding},
-    topology::{Replication, Topology},
+    topology::{Replication, Topology, failing_rules},
 };
 
 /// The number of incomplete checks for which a new probe repeats its predecessor's failure. It is bounded, because some
@@ -31,8 +33,14 @@ pub(super) struct Judge {
     /// The name by which the server last referred to its upstream.
     upstream_name: Option<String>,
     has_started: bool,
-    /// The stored failure, while no complete check has confirmed or ended it, and its remaining repeats.
-    inherited: Option<(Outcome, u8)>,
+    /// The stored failure, while no complete check has confirmed or ended it.
+    inherited: Option<Inherited>,
+}
+
+struct Inherited {
+    outcome: Outcome,
+    faults: Vec<OpenFault>,
+    remaining_repeats: u8,
 }
 
 impl Judge {
@@ -45,7 +53,7 @@ impl Judge {
         &mut self,
         (id, kind, address): (&ResourceId, &str, &str),
         sections: &Sections,
-        metrics: Metrics,
+        mut metrics: Metrics,
         rows: &[Arc<Resource>],
         now: WallTime,
     ) -> ProbeResult {
@@ -68,6 +76,7 @@ impl Judge {
         let upstream =
             self.member.as_ref().and_then(|member| topology.peer(member.upstream.as_ref()?));
         let mut cause = None;
+        let mut explained = Vec::new();
         if let Some(upstream) = upstream.filter(|upstream| upstream.is_down()).map(|peer| peer.row)
         {
             let is_own = |(_, finding): &(Severity, &Finding)| !finding.follows_upstream;
@@ -79,7 +88,7 @@ impl Judge {
             // A problem of the replica's own pages by itself, and must not share an alert with the upstream's outage.
             // While that outage is not confirmed yet, the replica waits for it.
             if failing.iter().any(is_own) || is_pending {
-                failing.retain(is_own);
+                explained.extend(failing.extract_if(.., |one| !is_own(one)));
             } else if is_reported && !failing.is_empty() {
                 cause = Some((upstream.id().clone(), upstream.revision()));
             }
@@ -103,8 +112,13 @@ impl Judge {
         for text in sections.not_monitored() {
             diagnosis.add_not_monitored(&text);
         }
+        let faults = &mut metrics.facts_mut().faults;
+        faults.extend(failing.iter().map(|(severity, one)| sections.limits.fault(*severity, one)));
+        faults.extend(explained.iter().map(|(_, finding)| finding.fault().ended(Ending::Moved)));
+        faults.extend(sections.unmeasured());
+        let outcome = self.or_inherited(outcome, faults, sections);
         ProbeResult::Diagnosed {
-            outcome: self.or_inherited(outcome, sections).sanitized(),
+            outcome: outcome.sanitized(),
             metrics: metrics.sanitized(),
             diagnosis: Arc::new(diagnosis),
         }
@@ -145,32 +159,52 @@ impl Judge {
             self.replicas.restore(&stored.conditions);
             self.member.clone_from(&stored.member);
         }
-        self.inherited =
-            row.and_then(|row| rule_failure(row, sections)).map(|outcome| (outcome, MAX_REPEATS));
+        self.inherited = row.and_then(|row| {
+            let outcome = rule_failure(row, sections)?;
+            let mut faults = row.faults();
+            faults.retain(|fault| sections.limits.named(&fault.code).is_some());
+            Some(Inherited { outcome, faults, remaining_repeats: MAX_REPEATS })
+        });
     }
 
     /// Returns the inherited failure instead of a milder outcome, if the query that found it may not have run yet.
-    fn or_inherited(&mut self, outcome: Outcome, sections: &Sections) -> Outcome {
+    fn or_inherited(
+        &mut self,
+        outcome: Outcome,
+        faults: &mut Vec<Fault>,
+        sections: &Sections,
+    ) -> Outcome {
         let severity = |outcome: &Outcome| match outcome {
             Outcome::Passed { .. } => None,
             Outcome::Failed { severity, .. } => Some(*severity),
         };
-        match self.inherited.take() {
-            Some((inherited, repeats @ 1..))
-                if sections.is_incomplete() && severity(&inherited) > severity(&outcome) =>
-            {
-                self.inherited = Some((inherited.clone(), repeats - 1));
-                inherited
-            }
-            _ => outcome,
-        }
+        self.inherited.take_if(|inherited| {
+            inherited.remaining_repeats == 0
+                || !sections.is_incomplete()
+                || severity(&inherited.outcome) <= severity(&outcome)
+        });
+        let Some(inherited) = &mut self.inherited else { return outcome };
+        inherited.remaining_repeats -= 1;
+        faults.extend(inherited.faults.iter().map(repeated));
+        inherited.outcome.clone()
+    }
+}
+
+fn repeated(open: &OpenFault) -> Fault {
+    let fault = match open.severity {
+        Severity::Warning => Fault::new(&open.code, &open.text).warning(Millis(0)),
+        Severity::Critical => Fault::new(&open.code, &open.text).critical(Millis(0)),
+    };
+    match &open.subject {
+        Some(subject) => fault.about(subject),
+        None => fault,
     }
 }
 
 /// Returns a resource's stored health if a rule that is still enabled caused it, and no upstream server explains it.
 fn rule_failure(row: &Resource, sections: &Sections) -> Option<Outcome> {
     let (health, reason) = (&row.state.health, row.state.health.reason());
-    let rule = sections.limits.named(reason.split([':', ' ']).next()?)?;
+    let rule = sections.limits.named(failing_rules(row).first()?)?;
     let is_own = row.state.diagnosis.as_ref()?.cause.is_none() && sections.limits.is_enabled(rule);
     match health.beneath() {
         HealthStatus::Warning if is_own => Some(Outcome::warning(reason)),

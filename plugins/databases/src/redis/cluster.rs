@@ -65,7 +65,7 @@ pub(super) fn sentinel(info: &Info<'_>, out: &mut Collection) -> &'static str {
             let reason = format!(
                 "the primary of {name} at {address} is down ({status}) and has not been replaced; check it, its replicas and the quorum"
             );
-            out.condition(rules::SENTINEL, reason);
+            out.condition(rules::SENTINEL, reason).about(name);
         }
     }
     if info.is_set("sentinel_tilt") {

@@ -45,7 +45,7 @@ pub(super) fn judge(name: &str, reply: &Reply, out: &mut Collection) {
             let reason = format!(
                 "{name} cannot fail over, because too few Sentinels are reachable for a quorum; check the others"
             );
-            out.condition(SENTINEL_FAILOVER, reason);
+            out.condition(SENTINEL_FAILOVER, reason).about(name);
         }
         Reply::Error(error) if error.starts_with("NOPERM") => {
             out.cannot_check(
@@ -58,7 +58,7 @@ pub(super) fn judge(name: &str, reply: &Reply, out: &mut Collection) {
             let reason = format!(
                 "{name} cannot fail over, because no replica can be promoted; check the replicas, their links and their `replica-priority`"
             );
-            out.condition(SENTINEL_FAILOVER, reason);
+            out.condition(SENTINEL_FAILOVER, reason).about(name);
         }
         _ => {}
     }

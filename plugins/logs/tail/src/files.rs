@@ -11,8 +11,9 @@ mod plan;
 mod read;
 #[cfg(test)]
 mod tests;
+mod trimmed;
 
-use std::path::PathBuf;
+use std::{collections::BTreeSet, path::PathBuf};
 
 use serde::{Deserialize, Serialize};
 
@@ -21,6 +22,7 @@ use self::{
     content::{Mark, Stamp, is_race},
     list::{Entry, Log, MAX_FILES, Role},
     plan::{Decision, Plan},
+    trimmed::Endings,
 };
 use crate::{Budget, Gap, Scan};
 
@@ -42,6 +44,8 @@ pub struct Files<'a> {
     pub look_back: u64,
     /// The current time.
     pub now: u64,
+    /// The time of the previous run.
+    pub ran_at: u64,
     /// True if runs were missed, so that a file that is gone probably had unread lines.
     pub is_after_outage: bool,
 }
@@ -64,6 +68,8 @@ struct Record {
     /// The time at which `stamp` was first seen.
     changed_at: u64,
     mark: Mark,
+    #[serde(default)]
+    endings: Endings,
     /// True if the mark is within a line whose rest must not be matched.
     is_in_line: bool,
     /// True if the mark was at the end of the file.
@@ -77,7 +83,7 @@ struct Record {
 impl Files<'_> {
     /// Matches the lines after `position`, and advances it.
     pub fn read(&self, position: &mut Position, mut budget: Budget, scan: &mut Scan<'_>) {
-        let Some(plan) = Plan::stable(self, &position.records) else {
+        let Some(mut plan) = Plan::stable(self, &position.records) else {
             return scan.unreadable("the files are rotated faster than they can be listed".into());
         };
         plan.listing.problem.iter().for_each(|problem| scan.unreadable(problem.clone()));
@@ -91,8 +97,10 @@ impl Files<'_> {
                 }
                 Decision::Unknown | Decision::Failed(_) if entry.role == Role::Renamed => continue,
                 Decision::Wait => continue,
-                _ if is_history(entry, position) => self.at_end(entry),
-                Decision::Unknown => self.unread(entry),
+                _ if self.is_history(entry, position) => self.skip_history(entry, position, scan),
+                Decision::Unknown => self
+                    .trimmed(entry, &position.records, &mut plan.unclaimed)
+                    .unwrap_or_else(|| self.unread(entry)),
                 Decision::Failed(reason) => {
                     scan.unreadable(format!("cannot read {}: {reason}", entry.path));
                     continue;
@@ -135,12 +143,60 @@ impl Files<'_> {
             stamp: entry.stamp,
             changed_at: self.now,
             mark: Mark::unverified(0),
+            endings: Endings::default(),
             is_in_line: false,
             is_finished: false,
             is_copy: false,
             lag_bytes: 0,
             lost_at: None,
         }
+    }
+
+    /// Returns true if the lines of a file without a record are old, as when a rollback points a link to an earlier log.
+    fn is_history(&self, entry: &Entry, position: &Position) -> bool {
+        if !position.patterns.contains(&entry.log.pattern) {
+            return true;
+        }
+        // Any later file that the check has seen still has a record.
+        let horizon = position.first_used_at.max(self.ran_at.checked_sub(LOST_RETENTION_MS));
+        if Some(entry.stamp.modified_at + CLOCK_SKEW_MS) < horizon {
+            return true;
+        }
+        // The program may have added a line since the rollback. A known file has been truncated instead.
+        let file = entry.stamp.file;
+        entry.role == Role::Live
+            && file.created_at.is_some_and(|created_at| Some(created_at) < horizon)
+            && position.records.iter().all(|record| record.stamp.file != file)
+    }
+
+    fn skip_history(&self, entry: &Entry, position: &Position, scan: &mut Scan<'_>) -> Record {
+        let has_appeared = position.patterns.contains(&entry.log.pattern);
+        if has_appeared && entry.role == Role::Live && entry.stamp.size > 0 {
+            let reason = format!("{} is an old file, so only its further lines count", entry.path);
+            scan.skipped(0, Gap { reason, is_loss: false });
+        }
+        self.at_end(entry)
+    }
+
+    /// Claims the record of a log that has lost its start, and continues after the lines that were read.
+    fn trimmed(
+        &self,
+        entry: &Entry,
+        records: &[Record],
+        unclaimed: &mut BTreeSet<usize>,
+    ) -> Option<Record> {
+        if entry.role != Role::Live {
+            return None;
+        }
+        let was_here = |index: &usize| {
+            let record = &records[*index];
+            record.role == Role::Live && record.log == entry.log && record.lost_at.is_none()
+        };
+        let index = unclaimed.iter().copied().find(was_here)?;
+        // The attempt to read the file reports an error.
+        let offset = trimmed::offset(entry, &records[index]).ok()??;
+        unclaimed.remove(&index);
+        Some(Record { mark: Mark::unverified(offset), ..self.unread(entry) })
     }
 
     fn at_end(&self, entry: &Entry) -> Record {
@@ -190,10 +246,4 @@ impl Files<'_> {
             scan.skipped(0, Gap { reason, is_loss: self.is_after_outage });
         }
     }
-}
-
-/// Returns true if a file without a record was written before the check began.
-fn is_history(entry: &Entry, position: &Position) -> bool {
-    let is_old = Some(entry.stamp.modified_at + CLOCK_SKEW_MS) < position.first_used_at;
-    !position.patterns.contains(&entry.log.pattern) || entry.role != Role::Live && is_old
 }

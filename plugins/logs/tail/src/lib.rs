@@ -9,7 +9,8 @@ mod scan;
 
 pub use redact::Redactor;
 pub use scan::{
-    Budget, Gap, MAX_LINE_BYTES, MAX_SAMPLES, Matcher, Origin, Sample, Scan, compile, unix_millis,
+    Budget, Gap, MAX_LINE_BYTES, MAX_SAMPLES, MAX_SENDERS, Matcher, Origin, Sample, Scan, Tally,
+    compile, unix_millis,
 };
 
 /// Fuzz target: any bytes can be matched and quoted.
@@ -23,7 +24,7 @@ pub fn fuzz(bytes: &[u8]) {
         LazyLock::new(|| Matcher { alert: compile("").ok(), ..Matcher::default() });
 
     let mut scan = Scan::new(&MATCHER);
-    scan.block(bytes, Origin { source: "", at: 0 });
+    scan.block(bytes, Origin { source: "", sender: "", at: 0 });
     let newlines = memchr::memchr_iter(b'\n', bytes).count() as u64;
     assert!((newlines..=newlines + 1).contains(&scan.lines) && scan.matches >= scan.lines);
     for sample in &scan.samples {

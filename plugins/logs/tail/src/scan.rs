@@ -4,7 +4,7 @@
 
 use std::{
     borrow::Cow,
-    collections::VecDeque,
+    collections::{BTreeMap, VecDeque},
     time::{Instant, SystemTime, UNIX_EPOCH},
 };
 
@@ -17,6 +17,8 @@ use crate::redact::without_colours;
 pub const MAX_LINE_BYTES: usize = 64 << 10;
 /// The number of matching lines that are retained: enough to see whether they differ.
 pub const MAX_SAMPLES: usize = 5;
+/// The number of senders that are counted separately. All further ones count as the sender without a name.
+pub const MAX_SENDERS: usize = 256;
 /// Bounds the time and memory of a pattern. A Unicode class such as `\w` takes about 50 KB.
 const MAX_COMPILED_BYTES: usize = 4 << 20;
 
@@ -99,6 +101,8 @@ impl Budget {
 pub struct Origin<'a> {
     /// The file, unit or device.
     pub source: &'a str,
+    /// The machine that wrote the line; empty if the whole log is that of one machine.
+    pub sender: &'a str,
     /// The time by which the line was written.
     pub at: u64,
 }
@@ -125,6 +129,15 @@ pub struct Gap {
     pub is_loss: bool,
 }
 
+/// The matching lines and recovery lines of one sender in one run.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Tally {
+    /// The lines that are a problem.
+    pub matches: u64,
+    /// The value of `matches` at the last recovery line.
+    pub recovered_after: Option<u64>,
+}
+
 /// The findings of one run.
 #[derive(Debug)]
 pub struct Scan<'a> {
@@ -133,8 +146,8 @@ pub struct Scan<'a> {
     pub lines: u64,
     /// The lines that are a problem.
     pub matches: u64,
-    /// The value of `matches` at the last recovery line.
-    pub recovered_after: Option<u64>,
+    /// The tally of each [`Origin::sender`] that has a matching line or a recovery line.
+    pub senders: BTreeMap<String, Tally>,
     /// The time of the last expected line.
     pub expected_at: Option<u64>,
     /// The last matching lines, oldest first, not yet redacted.
@@ -161,7 +174,7 @@ impl<'a> Scan<'a> {
             matcher,
             lines: 0,
             matches: 0,
-            recovered_after: None,
+            senders: BTreeMap::new(),
             expected_at: None,
             samples: VecDeque::new(),
             lag_bytes: 0,
@@ -181,9 +194,12 @@ impl<'a> Scan<'a> {
             self.expected_at = self.expected_at.max(Some(origin.at));
         }
         if hits.recover {
-            self.recovered_after = Some(self.matches);
+            let tally = self.tally(origin.sender);
+            tally.recovered_after = Some(tally.matches);
         } else if hits.alert {
-            self.matches += repetitions(line).map_or(1, u64::from);
+            let count = repetitions(line).map_or(1, u64::from);
+            self.matches += count;
+            self.tally(origin.sender).matches += count;
             if self.samples.len() == MAX_SAMPLES {
                 self.samples.pop_front();
             }
@@ -199,6 +215,12 @@ impl<'a> Scan<'a> {
         {
             last.following.push(line.to_owned());
         }
+    }
+
+    fn tally(&mut self, sender: &str) -> &mut Tally {
+        let fits = self.senders.len() < MAX_SENDERS || self.senders.contains_key(sender);
+        let name = if fits { sender } else { "" };
+        self.senders.entry(name.to_owned()).or_default()
     }
 
     /// Matches consecutive lines of a file. A byte order mark would defeat `^`.

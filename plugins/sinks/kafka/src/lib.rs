@@ -59,6 +59,7 @@ impl KafkaSink {
                 ),
                 location: topic.name,
                 remedy: "add them with kafka-topics.sh --alter --partitions",
+                attempt: None,
             });
         }
         Ok(self.kafka.open(&topic, shard.0).await?.read_uncommitted())
@@ -103,7 +104,7 @@ impl EventSink for KafkaSink {
     }
 }
 
-fn sink_error(Error { kind, location, problem, remedy }: Error) -> SinkError {
+fn sink_error(Error { kind, location, problem, remedy, .. }: Error) -> SinkError {
     match kind {
         ErrorKind::Misconfigured => SinkError::Misconfigured { location, problem, remedy },
         _ => SinkError::Unavailable { location, problem, remedy },

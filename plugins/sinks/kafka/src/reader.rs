@@ -113,6 +113,7 @@ pub(crate) async fn read_range(
                 location: partition.location().to_owned(),
                 problem: format!("the broker does not deliver offset {}", range.start),
                 remedy: "check the broker's log",
+                attempt: None,
             });
         }
         if fetched.records.iter().try_for_each(&mut on_record).is_break() {

@@ -86,6 +86,7 @@ impl Writer {
                     "the topic is compacted, which deletes all but the last event of each resource"
                         .to_owned(),
                 remedy: "set its cleanup.policy to delete",
+                attempt: None,
             }),
             Some(_) => Ok(()),
             None => {

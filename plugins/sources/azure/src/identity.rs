@@ -142,7 +142,8 @@ impl HttpClient for SdkTransport {
         if let Body::Bytes(bytes) = request.body() {
             sent = sent.body(bytes.clone());
         }
-        let reply = self.http.send(sent).await.map_err(|trouble| failed(&trouble))?;
+        let reply = self.http.send(sent).await;
+        let reply = reply.map_err(|trouble| azure_core::Error::new(ErrorKind::Other, trouble))?;
         Ok(AsyncRawResponse::from_bytes(reply.status.into(), Headers::new(), reply.body))
     }
 }

@@ -145,7 +145,7 @@ impl Session {
             )
             .await;
             let response = result.map_err(|_| {
-                CallError::new(
+                CallError::timed_out(
                     ErrorClass::NoCredentials,
                     "cannot get a token: the request timed out; check `identity`",
                 )

@@ -2,7 +2,10 @@
 
 use std::{error::Error, fmt, time::Duration};
 
-use model::outcome::sanitize;
+use model::{
+    attempt::{Attempt, Cause, Phase},
+    outcome::sanitize,
+};
 
 /// Maximum characters quoted from a provider's message. The rest can echo the request, including its credentials.
 const MAX_QUOTED_CHARS: usize = 150;
@@ -13,6 +16,8 @@ pub struct CallError {
     /// Determines how the call is retried.
     pub cause: ErrorClass,
     text: String,
+    /// The attempt, if the connection failed.
+    pub(crate) attempt: Option<Attempt>,
 }
 
 /// Error class, which determines what the caller does next.
@@ -36,7 +41,14 @@ impl CallError {
     /// Creates an error with the given message.
     #[must_use]
     pub fn new(error_class: ErrorClass, text: impl AsRef<str>) -> Self {
-        Self { cause: error_class, text: sanitize(text.as_ref()) }
+        Self { cause: error_class, text: sanitize(text.as_ref()), attempt: None }
+    }
+
+    /// Creates the error for a request that got no response in time.
+    #[must_use]
+    pub fn timed_out(error_class: ErrorClass, text: impl AsRef<str>) -> Self {
+        let attempt = Some(Attempt::new(Phase::Waiting, Cause::TimedOut));
+        Self { attempt, ..Self::new(error_class, text) }
     }
 
     /// Creates an error from the provider's error code and message.
@@ -60,7 +72,11 @@ impl CallError {
     pub fn from_error(error_class: ErrorClass, what: &str, error: &(dyn Error + 'static)) -> Self {
         let words =
             client::http::root_cause(error).split_whitespace().collect::<Vec<_>>().join(" ");
-        Self::new(error_class, format!("{what}: {words:.MAX_QUOTED_CHARS$}"))
+        let attempt = match client::error::cause::<Self>(error) {
+            Some(wrapped) => wrapped.attempt,
+            None => client::error::cause(error).map(client::http::attempt),
+        };
+        Self { attempt, ..Self::new(error_class, format!("{what}: {words:.MAX_QUOTED_CHARS$}")) }
     }
 
     /// Creates an error for an invalid response.
@@ -72,7 +88,7 @@ impl CallError {
     /// Prefixes the message with context.
     #[must_use]
     pub fn context(self, context: impl fmt::Display) -> Self {
-        Self::new(self.cause, format!("{context}: {}", self.text))
+        Self { text: sanitize(&format!("{context}: {}", self.text)), ..self }
     }
 }
 

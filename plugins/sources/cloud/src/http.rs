@@ -93,7 +93,7 @@ impl Http {
             ErrorKind::Connect => {
                 CallError::from_error(ErrorClass::Transient, "cannot connect", &error.without_url())
             }
-            ErrorKind::Timeout => CallError::new(
+            ErrorKind::Timeout => CallError::timed_out(
                 ErrorClass::Transient,
                 format!("no response within {}", Millis::of(timeout)),
             ),

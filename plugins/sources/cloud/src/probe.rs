@@ -99,10 +99,11 @@ fn check_source(cloud: &Cloud) -> ProbeResult {
         ([], Some(warning)) => Outcome::warning(warning),
         ([], None) => Outcome::Passed { message: plan.summary(&cloud.settings.metrics) },
     };
-    ProbeResult::Concluded {
-        outcome: outcome.sanitized(),
-        metrics: source_metrics(cloud, &inventory, &plan, failing.len()),
+    let mut metrics = source_metrics(cloud, &inventory, &plan, failing.len());
+    if !any_available && !failing.is_empty() {
+        metrics.facts_mut().attempt = inventory.failed_attempt();
     }
+    ProbeResult::Concluded { outcome: outcome.sanitized(), metrics }
 }
 
 /// Returns the errors of the accounts and listings.

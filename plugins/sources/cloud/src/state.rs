@@ -16,7 +16,15 @@ pub fn is_local_traffic_check(path: &str, port: u64) -> bool {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct State {
     note: String,
-    faults: Vec<(HealthStatus, String)>,
+    faults: Vec<Problem>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+struct Problem {
+    status: HealthStatus,
+    reason: String,
+    /// The part of the resource, such as a pool.
+    subject: Option<String>,
 }
 
 impl State {
@@ -64,7 +72,8 @@ impl State {
     #[must_use]
     pub fn of_pool(name: &str, serving: usize, failing: usize) -> Self {
         if serving == 0 && failing > 0 {
-            return Self::critical(format!("no healthy targets in {name}; {failing} unhealthy"));
+            return Self::critical(format!("no healthy targets in {name}; {failing} unhealthy"))
+                .about(name);
         }
         Self::default()
     }
@@ -73,7 +82,7 @@ impl State {
     /// emptied on purpose.
     #[must_use]
     pub fn of_empty_pool(name: &str) -> Self {
-        Self::warning(format!("{name} has no targets that can receive requests"))
+        Self::warning(format!("{name} has no targets that can receive requests")).about(name)
     }
 
     /// State of a Kubernetes node that fails a Service's `healthCheckNodePort`, as nodes without its pods are meant to.
@@ -84,7 +93,14 @@ impl State {
     }
 
     fn of(status: HealthStatus, reason: String) -> Self {
-        Self { note: String::new(), faults: vec![(status, reason)] }
+        Self { note: String::new(), faults: vec![Problem { status, reason, subject: None }] }
+    }
+
+    fn about(mut self, subject: &str) -> Self {
+        for problem in &mut self.faults {
+            problem.subject = Some(subject.to_owned());
+        }
+        self
     }
 
     /// Combines two states: the worse status and the first note win.
@@ -100,24 +116,28 @@ impl State {
     /// Returns the resulting health status, ranked as the shards rank it.
     #[must_use]
     pub fn status(&self) -> HealthStatus {
-        self.worst().map_or(HealthStatus::Healthy, |(status, _)| *status)
+        self.worst().map_or(HealthStatus::Healthy, |worst| worst.status)
     }
 
     /// Returns the reason for that status.
     #[must_use]
     pub fn reason(&self) -> &str {
-        self.worst().map_or(&self.note, |(_, reason)| reason)
+        self.worst().map_or(&self.note, |worst| &worst.reason)
     }
 
-    fn worst(&self) -> Option<&(HealthStatus, String)> {
+    fn worst(&self) -> Option<&Problem> {
         use HealthStatus::{Critical, Maintenance, Unknown, Warning};
-        let first = |wanted| self.faults.iter().find(|(status, _)| *status == wanted);
+        let first = |wanted| self.faults.iter().find(|problem| problem.status == wanted);
         [Critical, Warning, Unknown, Maintenance].into_iter().find_map(first)
     }
 
     pub(crate) fn to_observation(&self) -> SourceObservation {
-        let error = |(status, reason): &(HealthStatus, String)| {
-            Fault::new(&status.to_string(), reason).then(Millis(0), *status)
+        let error = |Problem { status, reason, subject }: &Problem| {
+            let fault = Fault::new(&status.to_string(), reason).then(Millis(0), *status);
+            match subject {
+                Some(subject) => fault.about(subject),
+                None => fault,
+            }
         };
         SourceObservation {
             faults: self.faults.iter().map(error).collect(),

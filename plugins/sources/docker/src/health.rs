@@ -47,8 +47,6 @@ const MAX_OUTPUT_CHARS: usize = 200;
 const INTERRUPTED: i64 = 130;
 const KILLED: i64 = 137;
 const TERMINATED: i64 = 143;
-/// The exit code that Docker records at its start for a container whose process is gone, as after a power cut.
-const LOST: i64 = 255;
 /// The time without statistics for WARNING.
 const NO_STATS_DELAY: Millis = minutes(5);
 
@@ -115,12 +113,9 @@ impl Rules<'_> {
     /// Returns true if it was running before a gap in the watch, and neither an event nor an error explains its exit.
     pub(crate) fn is_not_back(&self) -> bool {
         let state = &self.container.inspected.state;
-        let is_shutdown = if self.always_restarts() {
-            // Docker starts such a container unless a person has stopped it. Podman needs a systemd unit for that.
-            self.is_podman || state.exit_code == LOST
-        } else {
-            matches!(state.exit_code, 0 | INTERRUPTED | KILLED | TERMINATED)
-        };
+        // A restart policy is no evidence of a stop on purpose: daemons do fail to start such containers at boot.
+        let is_shutdown = self.always_restarts()
+            || matches!(state.exit_code, 0 | INTERRUPTED | KILLED | TERMINATED);
         match self.last_state() {
             _ if state.oom_killed || !state.error.is_empty() => false,
             Some(LastState::NotBack) => true,
@@ -247,8 +242,9 @@ impl Rules<'_> {
         let cache = self.container.usage.as_ref().and_then(|usage| usage.stats.inactive_cache());
         let has_limit = self.container.inspected.host_config.memory > 0.0 && cache.is_some();
         let above = |metric, (limit, hold): (f64, Millis), what: &str| {
+            let value = observation.metrics.get(metric).filter(|value| *value >= limit)?;
             let fault = Fault::new(metric, format!("{limit} % or more of {what}")).warning(hold);
-            (observation.metrics.get(metric)? >= limit).then_some(fault)
+            Some(fault.measuring(value, Some(limit)))
         };
         let memory = above("memory_usage_percent", HIGH_MEMORY, "the memory limit is in use");
         let cpu = above("cpu_throttled_percent", THROTTLED, "CPU periods are throttled");

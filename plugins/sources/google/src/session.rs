@@ -138,7 +138,7 @@ impl Session {
                 CallError::new(ErrorClass::NoCredentials, "no token")
             }
             Ok(Err(error)) => CallError::from_error(ErrorClass::NoCredentials, NO_TOKEN, &error),
-            Err(_) => CallError::new(
+            Err(_) => CallError::timed_out(
                 ErrorClass::NoCredentials,
                 format!("{NO_TOKEN}: the request timed out"),
             ),

@@ -10,7 +10,11 @@ use model::{
 };
 use nvml_wrapper::{bitmasks::device::ThrottleReasons, error::NvmlError};
 
-use crate::{declared::Declaration, nvml::Reading, xids::Xids};
+use crate::{
+    declared::Declaration,
+    nvml::Reading,
+    xids::{MAX_OCCURRENCES, Xids},
+};
 
 /// Xid errors that a faulty program causes more often than a faulty GPU.
 const APPLICATION_XIDS: [u64; 3] = [13, 31, 43];
@@ -46,9 +50,11 @@ const SLOWDOWNS: [(ThrottleReasons, &str); 4] = [
 
 /// Evaluates a GPU that has responded.
 pub(crate) fn evaluate(reading: &Reading, declaration: &Declaration) -> SourceObservation {
-    let note = last_xid(reading)
-        .filter(|code| *code > 0)
-        .map(|code| format!("Xid {code} in the last hour"));
+    let note = reading.xids.as_ref().and_then(|xids| {
+        let last = xids.last().filter(|code| *code > 0)?;
+        let (_, count) = xids.counts().find(|(code, _)| *code == last)?;
+        Some(format!("Xid {last} in the last hour{}", repetitions(count)))
+    });
     let states = [recovery(reading), ecc(reading), memory_repair(reading), slowdown(reading)];
     let xids = reading.xids.iter().flat_map(Xids::counts);
     let xids = xids.filter(|(code, _)| !declaration.ignore_xids.contains(code));
@@ -84,13 +90,26 @@ pub(crate) fn last_xid(reading: &Reading) -> Option<u64> {
 }
 
 fn xid_fault(code: u64, count: usize) -> Option<Fault> {
-    let fault = |meaning| Fault::new(&format!("xid-{code}"), format!("Xid {code}: {meaning}"));
+    let fault = |meaning: &str, limit: usize| {
+        Fault::new(&format!("xid-{code}"), format!("Xid {code}: {meaning}{}", repetitions(count)))
+            .measuring(count as f64, Some(limit as f64))
+    };
     if let Some((_, status, meaning)) = XIDS.into_iter().find(|(known, ..)| *known == code) {
-        return Some(fault(meaning).then(AT_ONCE, status));
+        return Some(fault(meaning, 1).then(AT_ONCE, status));
     }
     let limit = if APPLICATION_XIDS.contains(&code) { APPLICATION_REPEATS } else { REPEATS };
-    (count >= limit && code != CLEANUP_XID)
-        .then(|| fault("it keeps occurring; the kernel log names the programs").warning(AT_ONCE))
+    (count >= limit && code != CLEANUP_XID).then(|| {
+        fault("it keeps occurring; the kernel log names the programs", limit).warning(AT_ONCE)
+    })
+}
+
+/// Returns the end of a message about an error, so that a repetition changes the message.
+fn repetitions(count: usize) -> String {
+    match count {
+        0 | 1 => String::new(),
+        MAX_OCCURRENCES.. => format!(" ({count} or more times)"),
+        _ => format!(" ({count} times)"),
+    }
 }
 
 /// Reports the driver's own verdict, which unlike an Xid error lasts until the GPU has recovered.
@@ -121,7 +140,7 @@ fn memory_repair(reading: &Reading) -> Option<Fault> {
 fn ecc(reading: &Reading) -> Option<Fault> {
     let count = reading.uncorrected.filter(|count| *count > 0)?;
     let reason = format!("uncorrectable ECC errors since the last reset: {count}");
-    Some(Fault::new("ecc", reason).critical(AT_ONCE))
+    Some(Fault::new("ecc", reason).critical(AT_ONCE).measuring(count as f64, None))
 }
 
 fn slowdown(reading: &Reading) -> Option<Fault> {
@@ -175,6 +194,19 @@ mod tests {
         let found = evaluate(&Reading { xids: Some(xids), ..Reading::default() });
         assert_eq!(found.note, "Xid 13 in the last hour");
         assert_eq!(steps(&found), [(AT_ONCE, Critical)]);
+    }
+
+    #[test]
+    fn a_repeated_error_changes_the_message() {
+        let twice = |code| {
+            let now = Instant::now();
+            let mut xids = Xids::default();
+            xids.record(code, now);
+            xids.record(code, now + Duration::from_secs(5));
+            evaluate(&Reading { xids: Some(xids), ..Reading::default() })
+        };
+        assert_eq!(twice(31).note, "Xid 31 in the last hour (2 times)");
+        assert_eq!(twice(74).faults[0].reason, "Xid 74: NVLink error (2 times)");
     }
 
     #[test]

@@ -11,7 +11,7 @@ const WINDOW: Duration = Duration::from_secs(3_600);
 const BURST: Duration = Duration::from_millis(400);
 const MAX_CODES: usize = 256;
 /// More than any rule needs.
-const MAX_OCCURRENCES: usize = 16;
+pub(crate) const MAX_OCCURRENCES: usize = 16;
 
 /// The times at which each code occurred, oldest first.
 #[derive(Debug, Clone, Default)]

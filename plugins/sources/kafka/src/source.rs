@@ -8,7 +8,9 @@ use kit::{
     ProbeResult, conclude,
     source::{Feed, Listener, ResourceLookup, Source},
 };
-use model::{Backoff, Metrics, Miss, Outcome, ResourceId};
+use model::{
+    Backoff, Metrics, Millis, Miss, Outcome, ResourceId, attempt::Attempt, observation::Fault,
+};
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 
@@ -30,7 +32,7 @@ pub(crate) struct Consumer {
     /// The changes that the shards may not have yet.
     pub(crate) unwritten: Mutex<BTreeMap<ResourceId, ResourceLookup>>,
     /// The result of the last round; `None` before the first.
-    pub(crate) status: Mutex<Option<Result<Progress, String>>>,
+    pub(crate) status: Mutex<Option<Result<Progress, Failure>>>,
 }
 
 /// The state after a round.
@@ -43,8 +45,14 @@ pub(crate) struct Progress {
     pub(crate) at: Instant,
 }
 
+/// The error that ended the latest session.
+pub(crate) struct Failure {
+    reason: String,
+    attempt: Option<Attempt>,
+}
+
 impl Consumer {
-    pub(crate) fn report(&self, status: Result<Progress, String>) {
+    pub(crate) fn report(&self, status: Result<Progress, Failure>) {
         *self.status.lock() = Some(status);
     }
 
@@ -54,32 +62,50 @@ impl Consumer {
                 let detail = "the topic has not been read yet".to_owned();
                 ProbeResult::Missed { reason: Miss::Takeover, detail }
             }
-            Some(Err(error)) => {
-                let reason = format!("cannot follow the topic {}: {error}", self.topic);
-                conclude(Ok(Outcome::critical(reason)), Metrics::default())
+            Some(Err(Failure { reason, attempt })) => {
+                let reason = format!("cannot follow the topic {}: {reason}", self.topic);
+                let mut metrics = Metrics::default();
+                metrics.facts_mut().attempt = *attempt;
+                conclude(Ok(Outcome::critical(reason)), metrics)
             }
-            Some(Ok(progress)) => conclude(Ok(progress.outcome()), progress.metrics()),
+            Some(Ok(progress)) => progress.conclude(),
         }
     }
 }
 
 impl Progress {
-    fn outcome(&self) -> Outcome {
+    fn conclude(&self) -> ProbeResult {
+        let faults = self.faults();
+        let outcome =
+            faults.first().map_or_else(|| self.passed(), |first| Outcome::warning(&first.reason));
+        let mut metrics = self.metrics();
+        if !faults.is_empty() {
+            metrics.facts_mut().faults = faults;
+        }
+        conclude(Ok(outcome), metrics)
+    }
+
+    fn faults(&self) -> Vec<Fault> {
+        let mut faults = Vec::new();
         if self.at.elapsed() > ROUND_TIMEOUT {
-            return Outcome::warning(
-                "no progress for a minute; check that every shard has a leader",
-            );
+            let reason = "no progress for a minute; check that every shard has a leader";
+            faults.push(Fault::new("no_progress", reason));
         }
         if let Some(partition) = self.stalled {
-            return Outcome::warning(format!(
+            let reason = format!(
                 "partition {partition} has unread messages, but has returned none for a minute; check the \
                  broker's tiered storage and quotas"
-            ));
+            );
+            faults.push(Fault::new("stalled", reason).about(format!("partition {partition}")));
         }
         if let Some(problem) = self.checkpoint.recent_loss() {
             let advice = "send `created` or `deleted` again for what has changed meanwhile";
-            return Outcome::warning(format!("{problem}; {advice}"));
+            faults.push(Fault::new("lost_messages", format!("{problem}; {advice}")));
         }
+        faults.into_iter().map(|fault| fault.warning(Millis(0))).collect()
+    }
+
+    fn passed(&self) -> Outcome {
         let Checkpoint { invalid, last_invalid, .. } = &self.checkpoint;
         let skipped = format!("; invalid messages: {invalid}, the last at {last_invalid}");
         let skipped = if *invalid > 0 { skipped.as_str() } else { "" };
@@ -100,7 +126,7 @@ impl Source for Consumer {
         Box::pin(async move {
             // Reading on would skip every message for good.
             if self.templates.by_type.is_empty() {
-                self.report(Err(NO_TEMPLATE.to_owned()));
+                self.report(Err(Failure { reason: NO_TEMPLATE.to_owned(), attempt: None }));
                 return std::future::pending().await;
             }
             // An earlier run may have been stopped within a round.
@@ -109,7 +135,10 @@ impl Source for Consumer {
             loop {
                 let began = Instant::now();
                 if let Err(error) = Box::pin(session::run(self, listener)).await {
-                    self.report(Err(error.to_string()));
+                    let attempt = error
+                        .downcast_ref::<kafka::Error>()
+                        .and_then(|e| e.attempt.as_deref().copied());
+                    self.report(Err(Failure { reason: error.to_string(), attempt }));
                 }
                 if began.elapsed() > ROUND_TIMEOUT {
                     backoff.reset();

@@ -3,6 +3,7 @@
 //! Invariant: a value that the device lacks is absent, never 0. A table that cannot be read retains its faults, but
 //! yields no metrics and no samples.
 
+mod continuity;
 mod findings;
 mod host;
 mod limits;
@@ -22,8 +23,8 @@ use tracing::debug;
 
 pub(crate) use self::findings::Findings;
 use self::{
-    host::Host, parts::Parts, peers::Peers, presence::Presence, readings::Readings,
-    sensors::Sensors, table::Table,
+    continuity::Continuity, host::Host, parts::Parts, peers::Peers, presence::Presence,
+    readings::Readings, sensors::Sensors, table::Table,
 };
 use crate::{
     mib::{ReadError, Reader},
@@ -48,6 +49,7 @@ pub(crate) struct Health {
     peers: Peers,
     parts: Parts,
     presence: Presence,
+    continuity: Continuity,
 }
 
 impl Health {
@@ -65,6 +67,7 @@ impl Health {
             peers,
             parts,
             presence: Presence::default(),
+            continuity: Continuity::default(),
         }
     }
 
@@ -120,6 +123,7 @@ impl Health {
             None => {}
         }
         self.presence.update(std::mem::take(&mut findings.listed), now);
+        self.continuity.apply(&mut findings, &self.presence);
         findings.faults.extend(self.presence.faults());
         self.report_gaps(&mut findings);
         findings.sorted()

@@ -115,6 +115,8 @@ pub(crate) struct Reading {
     pub(crate) count: Option<Oid>,
     pub(crate) self_test: Option<Filter>,
     pub(crate) metric: Option<String>,
+    pub(crate) min: Option<f64>,
+    pub(crate) max: Option<f64>,
     pub(crate) warning_above: Option<f64>,
     pub(crate) critical_above: Option<f64>,
     pub(crate) warning_below: Option<f64>,

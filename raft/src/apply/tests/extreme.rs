@@ -349,6 +349,12 @@ impl Any {
                 };
                 Command::ReportChange(self.id(), Box::new(change))
             }
+            47 => {
+                let subject = Some(self.text());
+                let dismissal =
+                    crate::Dismissal { resource: self.id(), code: self.text(), subject };
+                Command::DismissFault(Box::new(dismissal))
+            }
             34 => Command::DeleteSeries(self.text().into_bytes().into()),
             35 => {
                 let (resource, at, metrics) = (self.id(), self.wall(), self.metrics());

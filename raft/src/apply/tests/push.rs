@@ -40,7 +40,7 @@ fn report(log: &mut Harness, at: u64, outcome: Outcome, metrics: Metrics) {
 
 fn is_overdue(log: &mut Harness, at: u64) -> bool {
     log.at(at).apply(Command::Tick);
-    log.resource("job").state.health.is_overdue()
+    log.resource("job").is_overdue()
 }
 
 fn reason(log: &Harness) -> String {

@@ -21,13 +21,3 @@ pub(crate) fn infer_name(body: &[u8]) -> &'static str {
     let found = prefixes.iter().find(|(prefix, _)| body.starts_with(prefix.as_bytes()));
     found.map_or(HOST_CHECK, |(_, name)| name)
 }
-
-/// Adds the likely cause to the error with which version 0.2.0 rejects every newer call.
-pub(super) fn explain(error: String, name: &str) -> String {
-    if error.ends_with("no message of the protocol between nodes") && !NAMES.contains(&name) {
-        return format!(
-            "{error}; version 0.2.0 does not have the call `{name}`: upgrade that node"
-        );
-    }
-    error
-}

@@ -1,16 +1,15 @@
-//! Dispatch by name, and both directions between this version and 0.2.0.
+//! Dispatch by name, and both directions between this version and earlier ones.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use model::NodeId;
 use serde::Deserialize;
 use tokio::time::Instant;
 
-use super::{legacy, request};
+use super::{PeerCallError, legacy, outcome, request};
 use crate::{
-    cluster::node_rpc::NODE,
-    group::peer::{decode, encode},
-    shards::Shards,
+    cluster::{ClusterManager, node_rpc::NODE},
+    group::peer::{PeerError, decode, encode},
     simulation::{Cluster, run},
 };
 
@@ -41,32 +40,67 @@ fn frame(variant: u8, bytes: &[u8], rest: &[u8]) -> Vec<u8> {
 }
 
 /// Registers a handler that responds with its name and the request body.
-fn register_echo(shards: &Shards, name: &'static str) {
-    shards.register_call(name, name, |name, body, deadline| async move {
-        assert_eq!(deadline - Instant::now(), TIME_LIMIT);
-        Ok([name.as_bytes(), &body].concat())
-    });
+fn register_echo(node: &ClusterManager, name: &'static str) {
+    node.handlers.register(
+        name,
+        Arc::new(move |body, deadline| {
+            assert_eq!(deadline - Instant::now(), TIME_LIMIT);
+            Box::pin(async move { Ok([name.as_bytes(), &body].concat()) })
+        }),
+    );
 }
 
 #[test]
-fn a_call_reaches_the_handler_with_its_name_and_an_unknown_name_is_reported() {
+fn a_call_reaches_the_handler_with_its_name() {
     run(1, async {
         let cluster = Cluster::of(&NODES, 1).await;
         let (caller, callee) = (cluster.node(NODES[0]), cluster.node(NODES[1]));
         // The body of a legacy call, which must not affect the dispatch.
         let body = RELEASED[2].1;
-        let call =
-            |name| caller.call_node(NODES[1], name, body.to_vec(), (TIME_LIMIT, 10 * TIME_LIMIT));
-        assert!(call("one").await.unwrap_err().ends_with("this node is starting"));
+        let call = |name| {
+            caller.manager().call_node(NODES[1], name, body.to_vec(), TIME_LIMIT, 9 * TIME_LIMIT)
+        };
         for name in ["one", "two", legacy::COST] {
-            register_echo(&callee, name);
+            register_echo(callee.manager(), name);
         }
         for name in ["one", "two", legacy::COST] {
             assert_eq!(call(name).await, Ok([name.as_bytes(), body].concat()));
         }
-        let error = call("three").await.unwrap_err();
-        assert!(error.contains("no handler for the call `three`"), "{error}");
     });
+}
+
+#[test]
+fn version_0_4_0_gets_a_failure_as_text() {
+    run(1, async {
+        let cluster = Cluster::of(&NODES, 1).await;
+        let callee = cluster.node(NODES[1]);
+        // The name, an empty body and the time limit.
+        let request = frame(5, b"one", &[0, 100]);
+        let call = || callee.handle_peer_request(NODES[0], NODE, &request);
+        assert_eq!(call().await, Err("this node is starting".to_owned()));
+        register_echo(callee.manager(), "two");
+        assert!(call().await.unwrap_err().contains("no handler for the call `one`"));
+        register_echo(callee.manager(), "one");
+        assert_eq!(call().await, Ok(frame(3, b"one", &[])));
+    });
+}
+
+fn rejected(detail: &str) -> PeerCallError {
+    let rejection = PeerError::Rejected { node: NODES[1], detail: detail.to_owned() };
+    outcome(NODES[1], "newer", Err(rejection)).unwrap_err()
+}
+
+#[test]
+fn rejections_of_version_0_4_0_are_classified_unless_a_handler_passes_them_on() {
+    let missing =
+        "this node has no handler for the call `newer`; upgrade it if it runs an older version";
+    let starting = "this node is starting";
+    assert!(matches!(rejected(missing), PeerCallError::Unsupported(_)));
+    assert!(matches!(rejected(starting), PeerCallError::NotSent(_)));
+    for reason in [missing, starting] {
+        let passed_on = format!("node 3 rejected the request: {reason}");
+        assert!(matches!(rejected(&passed_on), PeerCallError::Unknown(_)), "{passed_on}");
+    }
 }
 
 #[test]
@@ -75,7 +109,7 @@ fn unnamed_requests_of_version_0_2_0_are_served_in_its_encoding() {
         let cluster = Cluster::of(&NODES, 1).await;
         let callee = cluster.node(NODES[1]);
         for name in legacy::NAMES {
-            register_echo(&callee, name);
+            register_echo(callee.manager(), name);
         }
         for (name, body) in RELEASED {
             let response =
@@ -93,7 +127,7 @@ fn version_0_2_0_reads_its_own_calls_and_rejects_newer_ones() {
     for (name, body) in RELEASED {
         let expected = ReleasedRequest::Examine { what: body.to_vec(), millis: 100 };
         assert_eq!(read(name, body), Ok(expected));
-        let error = legacy::explain(read("newer", body).unwrap_err().to_string(), "newer");
-        assert!(error.contains("0.2.0 does not have the call `newer`"), "{error}");
+        let error = rejected(&read("newer", body).unwrap_err().to_string());
+        assert!(matches!(error, PeerCallError::Unsupported(_)), "{error:?}");
     }
 }

@@ -103,7 +103,7 @@ impl Group {
     ) -> Result<Committed, ProposeError> {
         let not_leader = ProposeError::NotLeader { shard: self.shard, leader };
         let Some(node) = leader else { return Err(not_leader) };
-        let request = Request::Propose(envelope);
+        let request = Request::Propose(self.readable(envelope));
         let peer = self.peers.to(node);
         let call = Box::pin(peer.call(&request, self.scale(FORWARD_TIMEOUT)));
         match select(call, Box::pin(self.replaced(node))).await {

@@ -1,5 +1,6 @@
 //! Conditions under which no call is made. They are checked when a run is requested, and until its call begins.
 
+use alerts::Obstacle;
 use model::{HealthStatus, Millis, WallTime, cron::Calendar};
 
 use super::{Inputs, Ledger, Monitored, Share};
@@ -15,18 +16,19 @@ impl Ledger {
         action: &Action,
         run: &Run,
         inputs: &Inputs<'_>,
-    ) -> Result<(), String> {
+    ) -> Result<(), Obstacle> {
         if let Some(stop) = &self.head.stop {
             return Err(format!(
                 "{} has stopped all actions; see `bellwether action resume`",
                 stop.author.name
-            ));
+            )
+            .into());
         }
         let target = inputs.target_of(run);
         match &target {
-            None if action.needs_target() => return Err("there is no target".to_owned()),
+            None if action.needs_target() => return Err("there is no target".into()),
             Some(target) if !action.selects(&target.spec) => {
-                return Err(format!("the action does not select {}", target.spec.id));
+                return Err(format!("the action does not select {}", target.spec.id).into());
             }
             _ => {}
         }
@@ -49,12 +51,13 @@ impl Ledger {
             return Err(format!(
                 "it runs only during `{}` ({})",
                 during.schedule, during.time_zone
-            ));
+            )
+            .into());
         }
         // An approver usually acknowledges the incident first.
         let muted = inputs.alert_of(run).and_then(|alert| alert.muted.as_ref());
         if let Some(muted) = muted.filter(|_| !run.involves_approver()) {
-            return Err(format!("the alert is {muted}"));
+            return Err(muted.clone());
         }
         check_share(action, inputs.inventory.selected(action).1, "selected resources")?;
         check_share(action, inputs.inventory.overall(), "monitored resources")
@@ -81,22 +84,22 @@ fn includes(minutes: &Calendar, time: WallTime) -> bool {
     minutes.after(time.minus(Millis::from_secs(60))).is_some_and(|start| start <= time)
 }
 
-fn check_health(target: &Monitored) -> Result<(), String> {
+fn check_health(target: &Monitored) -> Result<(), Obstacle> {
     Err(match (target.status, &target.suppressed_by) {
-        (HealthStatus::Unknown, _) => "the target's health is UNKNOWN".to_owned(),
-        _ if target.is_in_maintenance => "the target is in maintenance".to_owned(),
-        (_, Some(cause)) => format!("the target's problem is caused by {cause}"),
-        _ if target.is_flapping => "the target is flapping".to_owned(),
+        (HealthStatus::Unknown, _) => "the target's health is UNKNOWN".into(),
+        _ if target.is_in_maintenance => "the target is in maintenance".into(),
+        (_, Some(cause)) => Obstacle::CausedBy(cause.to_string()),
+        _ if target.is_flapping => "the target is flapping".into(),
         _ => return Ok(()),
     })
 }
 
-fn check_share(action: &Action, Share { failing, total }: Share, of: &str) -> Result<(), String> {
+fn check_share(action: &Action, Share { failing, total }: Share, of: &str) -> Result<(), Obstacle> {
     let percent = action.max_unhealthy_percent;
     if failing >= MIN_MASS_FAILURE && failing * 100 > total * percent {
-        return Err(format!(
-            "mass failure: {failing} of the {total} {of} are CRITICAL or UNKNOWN, and `max_unhealthy` is {percent}%"
-        ));
+        return Err(Obstacle::MassFailure(format!(
+            "{failing} of the {total} {of} are CRITICAL or UNKNOWN, and `max_unhealthy` is {percent}%"
+        )));
     }
     Ok(())
 }

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, rc::Rc, sync::Arc};
 
-use alerts::{Labels, Now};
+use alerts::{Labels, Now, Obstacle};
 use analyzer::Recommendations;
 use kit::action::Target;
 use model::{
@@ -94,7 +94,7 @@ pub(crate) struct Firing {
     pub(crate) is_stale: bool,
     pub(crate) incident: u64,
     /// The silence, inhibition or acknowledgement that applies to it.
-    pub(crate) muted: Option<String>,
+    pub(crate) muted: Option<Obstacle>,
 }
 
 impl Inputs<'_> {

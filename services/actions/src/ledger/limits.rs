@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 
+use alerts::Obstacle;
 use model::{Millis, ResourceId, ResourceType};
 
 use super::{Inputs, Ledger};
@@ -82,13 +83,14 @@ impl Usage {
         action: &Action,
         run: &Run,
         inputs: &Inputs<'_>,
-    ) -> Result<(), String> {
+    ) -> Result<(), Obstacle> {
         self.check_cooldown(run)?;
         if self.calls >= action.max_per_hour {
             return Err(format!(
                 "it would exceed `max_per_hour`, which is {}",
                 action.max_per_hour
-            ));
+            )
+            .into());
         }
         let percent = action.max_share_percent;
         let new = run.call.target.as_ref().filter(|target| !self.targets.contains_key(&target.id));
@@ -97,9 +99,9 @@ impl Usage {
         let total = inputs.inventory.count_selected(action, target.resource_type);
         let max = (total * percent).div_ceil(100);
         if self.targets.values().filter(|other| **other == target.resource_type).count() >= max {
-            return Err(format!(
-                "it would exceed `max_share`: {percent}% allows {max} of the {total} selected resources per hour"
-            ));
+            return Err(Obstacle::ShareExceeded(format!(
+                "{percent}% allows {max} of the {total} selected resources per hour"
+            )));
         }
         Ok(())
     }

@@ -63,13 +63,10 @@ impl Ledger {
             let checked = self
                 .check_guards(action, run, inputs)
                 .and_then(|()| usage.check(action, run, inputs));
-            if let Err(reason) = checked {
+            if let Err(obstacle) = checked {
                 let id = self.insert(Run { idempotency_key: None, ..run.clone() }, inputs);
-                self.defer(id, State::Rejected, &reason, inputs);
-                return Err(RequestError::Rejected(format!(
-                    "cannot run {}: {reason}; nothing was started",
-                    run.subject()
-                )));
+                self.defer(id, State::Rejected, obstacle.clone(), inputs);
+                return Err(RequestError::Blocked { subject: run.subject(), obstacle });
             }
             usage.add(action, run, inputs);
         }
@@ -112,7 +109,12 @@ impl Ledger {
             None if run.state == State::Preparing => {
                 format!("run {id} has no plan yet; retry in a moment")
             }
-            None => format!("the state of run {id} is `{state}`: {}", run.detail),
+            None => match run.obstacle.clone() {
+                Some(obstacle) => {
+                    return Err(RequestError::NotRun { id, state: state.to_owned(), obstacle });
+                }
+                None => format!("the state of run {id} is `{state}`: {}", run.detail),
+            },
         }))
     }
 }

@@ -1,6 +1,6 @@
 //! The life of a run before its call: its plan, its cancellation, and its turn.
 
-use alerts::Now;
+use alerts::{Now, Obstacle};
 use kit::action::{ActionError, StepOutput};
 use model::{HealthStatus, Millis};
 
@@ -45,7 +45,7 @@ impl Ledger {
         }
         let run = &self.runs[&id];
         if let Err(reason) = self.usage(action, run, inputs).check_cooldown(run) {
-            return self.defer(id, State::Rejected, &reason, inputs);
+            return self.defer(id, State::Rejected, reason.into(), inputs);
         }
         let run = self.edit(id);
         let state = match action.mode {
@@ -73,24 +73,24 @@ impl Ledger {
                 let reason = format!("it was not {step} within `approval_timeout`");
                 self.edit(id).transition(State::Expired, &reason, None, now);
             } else if let Err(reason) = self.check_still_valid(run, inputs) {
-                self.defer(id, State::Cancelled, &reason, inputs);
+                self.defer(id, State::Cancelled, reason, inputs);
             }
         }
     }
 
-    fn check_still_valid(&self, run: &Run, inputs: &Inputs<'_>) -> Result<(), String> {
+    fn check_still_valid(&self, run: &Run, inputs: &Inputs<'_>) -> Result<(), Obstacle> {
         let action = inputs.action(&run.call.action).filter(|action| action.digest == run.digest);
         let action = action.ok_or("the action was changed or removed")?;
         match inputs.target_of(run).map(|target| target.incarnation) {
             current if current == run.target_incarnation => {}
-            Some(_) => return Err("the target was replaced".to_owned()),
-            None => return Err("the target is gone".to_owned()),
+            Some(_) => return Err("the target was replaced".into()),
+            None => return Err("the target is gone".into()),
         }
         self.check_guards(action, run, inputs)?;
         let is_firing =
             inputs.alert_of(run).is_some_and(|alert| is_triggered(action, alert, inputs));
         if matches!(run.cause, Cause::Alert(_)) && !is_firing {
-            return Err("the alert has resolved or improved".to_owned());
+            return Err("the alert has resolved or improved".into());
         }
         Ok(())
     }

@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use alerts::Obstacle;
 use model::{HealthStatus, Millis, cron::Calendar};
 
 use super::{Firing, Inputs, Ledger, MAX_RUNS, Monitored, draft, guards::check_fresh};
@@ -55,13 +56,12 @@ impl Ledger {
             let run = draft(action, found, Cause::Alert(key.clone()), &by, inputs);
             let mut run = Run { incident: Some(alert.incident), ..run };
             let used = usage.get_or_insert_with(|| self.usage(action, &run, inputs));
-            let checked = target.and_then(|_| {
+            let checked = target.map_err(Obstacle::Other).and_then(|_| {
                 self.check_guards(action, &run, inputs)?;
                 check_fresh(&run, inputs)?;
                 if escalated.contains(&run.resource().cloned()) {
                     return Err(
-                        "earlier runs did not help, and the target has not recovered since"
-                            .to_owned(),
+                        "earlier runs did not help, and the target has not recovered since".into(),
                     );
                 }
                 // Only the previous plan knows the target's workload.
@@ -96,12 +96,12 @@ impl Ledger {
                 "the run of {} was missed by more than {MAX_LATENESS}",
                 calendar.format(due)
             );
-            return self.record(build(None), Err(reason), inputs);
+            return self.record(build(None), Err(reason.into()), inputs);
         }
         if ids.len() > MAX_TARGETS {
             let reason =
                 format!("it selects {} resources, but a schedule allows {MAX_TARGETS}", ids.len());
-            return self.record(build(None), Err(reason), inputs);
+            return self.record(build(None), Err(reason.into()), inputs);
         }
         let mut runs: Vec<Run> =
             ids.iter().map(|id| build(inputs.inventory.get(id).as_ref())).collect();
@@ -120,13 +120,13 @@ impl Ledger {
         }
     }
 
-    fn record(&mut self, run: Run, checked: Result<(), String>, inputs: &Inputs<'_>) {
+    fn record(&mut self, run: Run, checked: Result<(), Obstacle>, inputs: &Inputs<'_>) {
         if self.runs.len() >= if checked.is_ok() { MAX_RUNS } else { MAX_RUNS_WITH_REJECTIONS } {
             return;
         }
         let id = self.insert(run, inputs);
         if let Err(reason) = checked {
-            self.defer(id, State::Rejected, &reason, inputs);
+            self.defer(id, State::Rejected, reason, inputs);
         }
     }
 }

@@ -6,7 +6,7 @@
 use std::{sync::Arc, time::Duration};
 
 use model::{Term, agent::AGENT_RULES};
-use raft::{LeaderCall, Role, Shards};
+use raft::{PeerCall, Role, Shards};
 use tokio::sync::{Mutex, mpsc, oneshot};
 use tracing::debug;
 
@@ -15,7 +15,7 @@ use super::{
     transaction::{Operation, Transaction},
 };
 
-static CALL: LeaderCall<Operation, Outcome> = LeaderCall::json("agent-registry", CALL_TIMEOUT);
+static CALL: PeerCall<Operation, Outcome> = PeerCall::json("agent-registry");
 const CALL_TIMEOUT: Duration = Duration::from_secs(8);
 const MAX_QUEUED: usize = 8_192;
 const MAX_BATCH: usize = 128;
@@ -37,7 +37,7 @@ impl Leader {
         let write = move |shards| Writer { shards, synced_term: None }.run(Arc::clone(&queued));
         tokio::spawn(tasks::supervised("agents-registry", shards.clone(), write));
         let leader = Self { shards: shards.clone(), queue };
-        CALL.register(shards, leader.clone(), Self::serve);
+        CALL.register(shards, leader.clone(), |leader, operation, _| leader.serve(operation));
         leader
     }
 
@@ -47,7 +47,8 @@ impl Leader {
         if self.shards.rules_version() < AGENT_RULES {
             return Err(unavailable(&"agents are supported once every node runs this version"));
         }
-        let outcome = CALL.call(&self.shards, operation, |operation| self.clone().serve(operation));
+        let local = |operation| self.clone().serve(operation);
+        let outcome = CALL.call_leader(&self.shards, operation, CALL_TIMEOUT, local);
         outcome.await.map_err(|error| unavailable(&error))?
     }
 

@@ -201,12 +201,14 @@ mod tests {
             instance: 1,
             can_scrape: true,
             can_assess: true,
+            rules: model::health::RULES,
         };
         let (session, mut outgoing) = Session::new(hello, "n1".to_owned(), WallTime(0));
         let start = Instant::now();
         let at = |elapsed| FromNode::Welcome {
             now: WallTime(0).plus(Millis::of(elapsed)),
             servers: Vec::new(),
+            rules: 0,
         };
         let sending = send_time(&session, || at(start.elapsed()));
         timeout(Duration::from_secs(9_000), sending).await.unwrap_err();

@@ -7,23 +7,21 @@ use std::{
     sync::Arc,
 };
 
-use alerts::Level;
+use alerts::{Level, Suppression};
 use model::{HealthStatus, Resource, ResourceId, ResourceType, observation::Fault};
 
 use super::outage_level;
 
-/// Start of the suppression reason of an affected resource. The id of its cause follows.
-pub(super) const CAUSED_BY: &str = "it is caused by ";
 /// Maximum number of affected resources listed for a cause.
 const MAX_LISTED: usize = 10;
 /// A longer chain of causes counts as a cycle.
-const MAX_DEPTH: usize = 100;
+pub(super) const MAX_DEPTH: usize = 100;
 
 /// Effect of a resource's dependencies on its alert.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct DependencyEffect {
     /// Reason why the alert is suppressed.
-    pub(super) suppression: Option<String>,
+    pub(super) suppression: Option<Suppression>,
     /// The resource that pages instead.
     pub(super) paged_by: Option<ResourceId>,
     /// See [`alerts::DesiredAlert::is_cause_pending`].
@@ -34,8 +32,8 @@ pub(super) struct DependencyEffect {
     pub(super) impact: (usize, Vec<String>),
     /// First affected resource that is critical.
     pub(super) critical: Option<String>,
-    /// Description of the resource's cause, if the cause does not page on its behalf.
-    pub(super) silent_cause: Option<String>,
+    /// Id and description of the resource's cause, if the cause does not page on its behalf.
+    pub(super) silent_cause: Option<(ResourceId, String)>,
     /// See [`alerts::DesiredAlert::cause_receivers`].
     pub(super) cause_receivers: String,
 }
@@ -78,8 +76,8 @@ pub(super) fn is_access_port_down(row: &Resource) -> bool {
         && row.state.health.fault_names().any(|name| name == Fault::DOWN)
 }
 
-fn describe(row: &Resource) -> String {
-    format!("{} is {}: {}", row.id(), row.status(), row.state.health.reason())
+fn describe(row: &Resource) -> (ResourceId, String) {
+    (row.id().clone(), format!("{} is {}: {}", row.id(), row.status(), row.state.health.reason()))
 }
 
 impl Causes {
@@ -100,7 +98,7 @@ impl Causes {
             }
             let own = all.entry(row.id().clone()).or_default();
             own.paged_by = Some(pager.clone());
-            own.suppression = cause_of(row).map(|cause| format!("{CAUSED_BY}{cause}"));
+            own.suppression = cause_of(row).map(|cause| Suppression::CausedBy(cause.to_string()));
             let effect = all.entry(pager.clone()).or_default();
             effect.add_affected(row.id());
             if urgency(row) == Level::CRITICAL {
@@ -135,7 +133,7 @@ impl Causes {
                 let pager = self.paged_by(host).unwrap_or(host.id()).clone();
                 let own = self.effect(port);
                 own.paged_by = Some(pager);
-                own.suppression = Some(format!("{CAUSED_BY}{}", host.id()));
+                own.suppression = Some(Suppression::CausedBy(host.id().to_string()));
                 let effect = self.0.entry(host.id().clone()).or_default();
                 effect.silent_cause.get_or_insert_with(|| describe(port));
             }

@@ -2,10 +2,12 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use alerts::{Alert, HEALTH_ALERT_NAME, HIDDEN_RESOURCE, NAME, Scope, replace_words};
+use alerts::{
+    Alert, HEALTH_ALERT_NAME, HIDDEN_RESOURCE, NAME, Reader, Related, Scope, Suppression,
+    replace_words,
+};
 use model::{Resource, ResourceId};
 
-use super::causes::CAUSED_BY;
 use crate::{Pager, display};
 
 /// The annotations of a health alert that can name other resources.
@@ -49,12 +51,14 @@ fn redact(alert: &mut Alert, scope: &Scope, lookup: &dyn Fn(&ResourceId) -> Opti
         |id: &str| Some(scope.selector().matches(&lookup(&id.parse().ok()?)?.spec.labels));
     // A related resource may have been deleted since, and its labels are then unknown.
     let is_hidden = |id: &str| is_visible(id) != Some(true);
-    let mut listed = BTreeSet::new();
+    let mut listed: BTreeSet<String> = BTreeSet::new();
     if alert.label(NAME) == HEALTH_ALERT_NAME {
-        redact_cause(alert, is_hidden);
+        let related = alert.related().into_owned();
+        redact_cause(alert, &related, is_hidden);
         if let Some(affected) = alert.annotations.get_mut("affected") {
-            listed = redact_affected(affected, is_hidden);
+            *affected = related.render_affected(is_hidden);
         }
+        listed.extend(related.affected.into_iter().filter(|id| is_hidden(id)));
     }
     // Any other id without a colon cannot be told from a word or a host name.
     let is_hidden_word =
@@ -64,33 +68,20 @@ fn redact(alert: &mut Alert, scope: &Scope, lookup: &dyn Fn(&ResourceId) -> Opti
     }
 }
 
-fn redact_cause(alert: &mut Alert, is_hidden: impl Fn(&str) -> bool) {
+fn redact_cause(alert: &mut Alert, related: &Related, is_hidden: impl Fn(&str) -> bool) {
     let replacement = match alert.cause_receivers.as_str() {
         "" => format!("{HIDDEN_RESOURCE}; no one has been notified about it"),
         receivers => format!("{HIDDEN_RESOURCE}; notified about it: {receivers}"),
     };
     if let Some(cause) = alert.annotations.get_mut("cause")
-        && cause.split(' ').next().is_some_and(&is_hidden)
+        && related.cause.as_deref().is_none_or(&is_hidden)
     {
         cause.clone_from(&replacement);
     }
-    if let Some(excuse) = &mut alert.excuse
-        && excuse.strip_prefix(CAUSED_BY).is_some_and(&is_hidden)
+    if let Some(Suppression::CausedBy(id)) = alert.suppression()
+        && is_hidden(&id)
     {
-        *excuse = format!("{CAUSED_BY}{replacement}");
+        let text = Suppression::CausedBy(replacement).render(Reader::UNRESTRICTED);
+        alert.suppress(Some(Suppression::Other(text)));
     }
-}
-
-/// Rewrites a list such as `a, b and 3 more`, and returns the ids that it has removed.
-fn redact_affected(text: &mut String, is_hidden: impl Fn(&str) -> bool) -> BTreeSet<String> {
-    let (ids, more) = text.split_at(text.find(" and ").unwrap_or(text.len()));
-    let (hidden, mut visible): (Vec<_>, Vec<_>) =
-        ids.split(", ").map(str::to_owned).partition(|id| is_hidden(id));
-    match hidden.len() {
-        0 => {}
-        1 => visible.push(HIDDEN_RESOURCE.to_owned()),
-        count => visible.push(format!("{count} resources outside your scope")),
-    }
-    *text = visible.join(", ") + more;
-    BTreeSet::from_iter(hidden)
 }

@@ -166,7 +166,8 @@ impl<'a> Selection<'a> {
             let effect = causes.effect(row);
             effect.suppression = None;
             // The reason may have details that another team must not see.
-            effect.silent_cause = Some(format!("{} is {}", root.id(), root.status()));
+            let description = format!("{} is {}", root.id(), root.status());
+            effect.silent_cause = Some((root.id().clone(), description));
             effect.covered = Some(covered);
             if !self.predates(row, root) {
                 representatives.extend(missing.into_iter().map(|key| (key, row)));
@@ -224,6 +225,6 @@ impl<'a> Selection<'a> {
     }
 }
 
-fn list(receivers: &BTreeSet<&str>) -> String {
+pub(super) fn list(receivers: &BTreeSet<&str>) -> String {
     Vec::from_iter(receivers.iter().copied().take(MAX_NAMED_RECEIVERS)).join(", ")
 }

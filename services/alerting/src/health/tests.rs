@@ -1,10 +1,10 @@
 //! Tests from resource health to notifications, with a simulated clock, resources and store.
 
+mod blindness;
 mod default_routes;
 mod examples;
 mod flapping;
 mod inhibition;
-mod model_test;
 mod scopes;
 mod teams;
 mod unconfirmed;
@@ -300,6 +300,7 @@ fn declared(name: &str, now: Now) -> Resource {
             missed: None,
             diagnosis: None,
             job: None,
+            faults: None,
         },
         spec: Arc::new(spec),
     }

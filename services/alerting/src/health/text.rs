@@ -1,7 +1,10 @@
 //! Labels and annotations of health alerts.
 
-use alerts::{Alert, HEALTH_ALERT_NAME, Labels, Level, NAME, human_duration, labels};
-use model::{HealthStatus, Resource, ResourceSpec, WallTime};
+use alerts::{
+    Alert, HEALTH_ALERT_NAME, Labels, Level, NAME, OutageFaults, Related, describe_ending,
+    human_duration, labels,
+};
+use model::{HealthStatus, Resource, ResourceSpec, WallTime, fault::Ending, outcome::MAX_REASON};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::causes::DependencyEffect;
@@ -48,19 +51,30 @@ fn field_or_label<'a>(field: Option<&'a str>, spec: &'a ResourceSpec, name: &str
     field.or_else(|| Some(spec.labels.get(name)?)).unwrap_or_default()
 }
 
-pub(super) fn annotations(row: &Resource, effect: &DependencyEffect) -> Labels {
-    let (spec, reason, (count, named)) = (&row.spec, row.state.health.reason(), &effect.impact);
-    let more = match &effect.critical {
+/// Returns the other resources that the annotations name.
+pub(super) fn related(row: &Resource, effect: &DependencyEffect) -> Related {
+    let (count, named) = &effect.impact;
+    let impact_note = match &effect.critical {
         _ if *count == 0 => String::new(),
         Some(critical) if row.status() == HealthStatus::Warning => {
             format!(" ({count} more affected; {critical} is down)")
         }
         _ => format!(" ({count} more affected)"),
     };
-    let unnamed = match count - named.len() {
-        0 => String::new(),
-        rest => format!(" and {rest} more"),
-    };
+    Related {
+        cause: effect.silent_cause.as_ref().map(|(id, _)| id.to_string()),
+        affected: named.clone(),
+        unlisted: count - named.len(),
+        impact_note,
+    }
+}
+
+pub(super) fn annotations(row: &Resource, effect: &DependencyEffect) -> Labels {
+    let spec = &row.spec;
+    let reason = reason(row);
+    let (count, _) = &effect.impact;
+    let related = related(row, effect);
+    let more = &related.impact_note;
     let because = if reason.is_empty() { "" } else { ": " };
     let name = display::name(row);
     labels([
@@ -69,14 +83,65 @@ pub(super) fn annotations(row: &Resource, effect: &DependencyEffect) -> Labels {
         ("reason", reason),
         ("target", display::target(&spec.check).unwrap_or_default()),
         ("description", spec.description.clone().unwrap_or_default()),
-        ("cause", effect.silent_cause.clone().unwrap_or_default()),
+        ("cause", effect.silent_cause.clone().map(|(_, text)| text).unwrap_or_default()),
         ("consequences", if *count == 0 { String::new() } else { count.to_string() }),
-        ("affected", named.join(", ") + &unnamed),
+        ("affected", related.render_affected(|_| false)),
         (
             "runbook_url",
             spec.labels.get("runbook_url").map(ToString::to_string).unwrap_or_default(),
         ),
     ])
+}
+
+/// Returns the reason. If that may be cut off, the latest fault comes first, because a new message is about that one.
+fn reason(row: &Resource) -> String {
+    let reason = row.state.health.reason();
+    if reason.len() + char::MAX.len_utf8() <= MAX_REASON {
+        return reason;
+    }
+    let faults = row.faults();
+    match faults.iter().max_by_key(|fault| fault.since) {
+        Some(latest) if faults.iter().any(|other| other.since < latest.since) => {
+            format!("{}; {reason}…", latest.text)
+        }
+        _ => reason,
+    }
+}
+
+/// Returns the faults of an outage, once all nodes track them.
+pub(super) fn faults(
+    row: &Resource,
+    has_instance: bool,
+    settings: &Settings,
+) -> Option<OutageFaults> {
+    let level = Some(Level::WARNING);
+    row.state.health.tracks_faults().then(|| OutageFaults {
+        open: row.faults(),
+        ended: row.ended_faults().to_vec(),
+        resource_name: display::name(row),
+        warning_labels: labels_of(&row.spec, HealthStatus::Warning, level, has_instance, settings),
+    })
+}
+
+/// Returns the annotations of an alert that ends, and true unless a recovery was measured. `row` is `None` if the
+/// resource was removed.
+pub(super) fn ending(alert: &Alert, row: Option<&Resource>, now: WallTime) -> (Labels, bool) {
+    let mut annotations = resolved_annotations(alert, row.is_none(), now);
+    let Some(row) = row.filter(|_| alert.is_outage()) else { return (annotations, row.is_none()) };
+    let (began, _) = alert.times();
+    let mut ended = row.ended_faults().iter().rev().filter(|ended| ended.at >= began);
+    let Some(ended) = ended.find(|ended| ended.how != Ending::Recovered) else {
+        return (annotations, false);
+    };
+    let summary = format!(
+        "the alert for {} ends after {}; its fault {}: {}",
+        display::name(row),
+        human_duration(now.since(began)),
+        describe_ending(ended.how),
+        ended.fault.text,
+    );
+    annotations.extend(labels([("summary", summary.as_str()), ("ending", ended.how.as_str())]));
+    (annotations, true)
 }
 
 /// Returns the annotations of an alert whose resource has recovered or was removed.

@@ -160,7 +160,7 @@ impl Unconfirmed {
                     let is_muted = row.status() == HealthStatus::Maintenance;
                     return dispatcher.set_suppression(
                         id,
-                        is_muted.then(|| alerts::IN_MAINTENANCE.to_owned()),
+                        is_muted.then_some(alerts::Suppression::Maintenance),
                         false,
                     );
                 }

@@ -81,6 +81,7 @@ pub(super) struct Evaluator<'a> {
     pub(super) interval: Millis,
     batches: Vec<Range<usize>>,
     written_series: Vec<Mutex<WrittenSeries>>,
+    pub(super) silent_groups: Vec<Mutex<super::silent_groups::SilentGroups>>,
 }
 
 impl<'a> Evaluator<'a> {
@@ -94,6 +95,7 @@ impl<'a> Evaluator<'a> {
             interval: group.interval.unwrap_or(settings.evaluation_interval),
             batches: independent_batches(&group.rules),
             written_series: group.rules.iter().map(|_| Mutex::default()).collect(),
+            silent_groups: group.rules.iter().map(|_| Mutex::default()).collect(),
         }
     }
 

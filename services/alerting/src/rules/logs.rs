@@ -8,7 +8,7 @@ use std::{
 };
 
 use alerts::{
-    DesiredAlert,
+    DesiredAlert, OwnProblem,
     rules::{Evaluation, Group, Rule, RuleContext},
 };
 use futures_util::{StreamExt, stream};
@@ -63,19 +63,31 @@ impl Evaluator<'_> {
     ) -> Result<Evaluation, Failure> {
         let history = &self.leader.shared.history;
         let scope = &self.group.scope;
+        let rule = &self.group.rules[index];
+        // An alert must still have the labels of its group.
+        let shortage = source.dialect.shortage(&rule.expr).filter(|shortage| {
+            rule.is_alert && !shortage.by.iter().any(|name| rule.labels.contains_key(name))
+        });
+        let expr = shortage.as_ref().map_or(&rule.expr, |shortage| &shortage.query);
         let query = LogQuery {
             store: LogStore::select(&history.log_stores(scope), source, scope)
                 .map_err(Failure::Rule)?,
-            selection: self.group.rules[index].expr.clone().into(),
+            selection: expr.clone().into(),
             scope: scope.clone(),
             user: None,
             from: at.minus(self.interval),
             to: at,
         };
-        let counts = history.log_counts(query).await.map_err(|error| match error {
+        let mut counts = history.log_counts(query).await.map_err(|error| match error {
             Error::Query(reason) => Failure::Rule(reason),
             Error::Store(reason) => Failure::Paused(reason),
         })?;
+        if let Some(shortage) = &shortage {
+            let dispatcher = self.leader.dispatcher.lock();
+            let firing = dispatcher.alerts_of(&rule.origin).filter(|alert| alert.is_firing());
+            let labels = firing.map(|alert| &alert.labels);
+            counts = self.silent_groups[index].lock().select(shortage, counts, labels, at);
+        }
         let settings = Arc::clone(self.settings);
         let number = self.number;
         // Templates may query metrics.
@@ -133,7 +145,7 @@ pub(crate) fn failing_log_stores(
         let reason = evaluations.errors.get(&rule.origin)?;
         let summary = format!("the log store {name} fails, so the rule {} is {reason}", rule.name);
         let about = [("log_store", name.as_str())];
-        let alert = settings.self_alert("BellwetherLogStoreFailing", "warning", &about, summary);
+        let alert = settings.self_alert(OwnProblem::LogStoreFailing, &about, summary);
         Some((name, alert))
     };
     let by_store: BTreeMap<_, _> = settings.rules.iter().filter_map(failure).collect();

@@ -8,7 +8,7 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use alerts::{Channel, Notification, Outcome, digest};
 use history::{Alertmanagers, History};
 use model::WallTime;
-use receivers::RenderedMessage;
+use receivers::{Delivery, RenderedMessage};
 use reqwest::{Method, RequestBuilder, Url};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -119,15 +119,20 @@ impl Message {
 }
 
 impl Prepared {
-    pub(super) async fn send(self, deadline: Instant) -> Outcome {
+    pub(super) async fn send(self, deadline: Instant) -> Delivery {
         // Runs as a separate task, so that a panic still produces an outcome.
         let sending = match self {
             Self::Notification(message) => {
-                tokio::spawn(async move { message.send(deadline).await }.in_current_span())
+                let sending = async move { Box::pin(message.send(deadline)).await };
+                tokio::spawn(Delivery::of(sending).in_current_span())
             }
-            Self::Request(request) => tokio::spawn(post(*request, deadline).in_current_span()),
+            Self::Request(request) => {
+                tokio::spawn(Delivery::of(post(*request, deadline)).in_current_span())
+            }
         };
-        sending.await.unwrap_or_else(|error| Outcome::Unknown(error.to_string()))
+        let delivery = sending.await;
+        delivery
+            .unwrap_or_else(|error| Delivery::without_response(Outcome::Unknown(error.to_string())))
     }
 }
 

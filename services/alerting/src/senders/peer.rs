@@ -4,18 +4,23 @@
 //! too old causes no possible duplicate. The second call has a deadline on that clock, so a request that was delayed
 //! between the nodes cannot deliver a trigger after its resolve.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{Arc, Weak},
+    time::Duration,
+};
 
 use alerts::Outcome;
 use model::{Millis, NodeId};
+use raft::{PeerCall, PeerCallError};
+use receivers::Delivery;
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 use super::{Lease, Message, Skipped, deadline};
 use crate::Shared;
 
-const CLOCK: &str = "pager-clock";
-const SEND: &str = "pager-send";
+static CLOCK: PeerCall<(), u64> = PeerCall::json("pager-clock");
+static SEND: PeerCall<Request, Response> = PeerCall::json("pager-send");
 /// Time for a round trip between two nodes.
 const TRANSIT_TIMEOUT: Duration = Duration::from_secs(2);
 /// Maximum number of messages that a node sends for others at a time.
@@ -26,6 +31,16 @@ struct Request {
     message: Message,
     /// In milliseconds on the monotonic clock of the node that sends to the receiver.
     deadline: u64,
+    /// False from a 0.4.0 node, which reads only an outcome.
+    #[serde(default)]
+    reads_delivery: bool,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(untagged)]
+enum Response {
+    Delivery(Delivery),
+    Legacy(Outcome),
 }
 
 pub(super) async fn send(
@@ -33,36 +48,59 @@ pub(super) async fn send(
     node: NodeId,
     message: &Message,
     lease: Option<Lease>,
-) -> Result<Outcome, Skipped> {
-    let clock: u64 =
-        shared.call(node, CLOCK, &(), TRANSIT_TIMEOUT).await.map_err(Skipped::Unavailable)?;
+) -> Result<Delivery, Skipped> {
+    let clock = CLOCK.call(&shared.shards, node, &(), TRANSIT_TIMEOUT).await;
+    let clock = clock.map_err(|error| Skipped::Unavailable(error.to_string()))?;
     let clock_read = Instant::now();
     let deadline = deadline(shared, lease, message.timeout).await?;
     let request = Request {
         message: message.clone(),
         deadline: clock.saturating_add(Millis::of(deadline - clock_read).0),
+        reads_delivery: true,
     };
-    match shared.call(node, SEND, &request, message.timeout + TRANSIT_TIMEOUT).await {
-        Ok(outcome) => Ok(outcome),
-        Err(reason) => {
+    match SEND.call(&shared.shards, node, &request, message.timeout + TRANSIT_TIMEOUT).await {
+        Ok(Response::Delivery(delivery)) => Ok(delivery),
+        Ok(Response::Legacy(outcome)) => Ok(Delivery::from_legacy(outcome)),
+        Err(PeerCallError::NotSent(reason) | PeerCallError::Unsupported(reason)) => {
+            Err(Skipped::Unavailable(reason))
+        }
+        Err(PeerCallError::Unknown(reason)) => {
             // The peer may still be sending.
             sleep_until(deadline).await;
-            Ok(Outcome::Unknown(format!("the sending node did not report the outcome: {reason}")))
+            let reason = format!("the sending node did not report the outcome: {reason}");
+            Ok(Delivery::without_response(Outcome::Unknown(reason)))
         }
     }
 }
 
 /// Sends messages for other nodes from now on.
 pub(crate) fn register(shared: &Arc<Shared>) {
-    shared.serve(CLOCK, |shared, (): ()| async move { shared.shards.clock().boot_millis() });
-    shared.serve(SEND, |shared, request| async move {
-        send_for_peer(&shared, request)
-            .await
-            .unwrap_or_else(|reason| Outcome::NotSent(reason, None))
-    });
+    let runtime = &shared.handle;
+    // Weak references, because the shards own the handlers.
+    CLOCK.register_on(
+        runtime.clone(),
+        &shared.shards,
+        Arc::downgrade(shared),
+        |shared, (), _| async move {
+            Ok(shared.upgrade().ok_or("the node is stopping")?.shards.clock().boot_millis())
+        },
+    );
+    SEND.register_on(runtime.clone(), &shared.shards, Arc::downgrade(shared), serve);
 }
 
-async fn send_for_peer(shared: &Shared, request: Request) -> Result<Outcome, String> {
+async fn serve(shared: Weak<Shared>, request: Request, _: Instant) -> Result<Response, String> {
+    let shared = shared.upgrade().ok_or("the node is stopping")?;
+    let reads_delivery = request.reads_delivery;
+    let not_sent = |reason| Delivery::without_response(Outcome::NotSent(reason, None));
+    let delivery = send_for_peer(&shared, request).await.unwrap_or_else(not_sent);
+    Ok(if reads_delivery {
+        Response::Delivery(delivery)
+    } else {
+        Response::Legacy(delivery.outcome)
+    })
+}
+
+async fn send_for_peer(shared: &Shared, request: Request) -> Result<Delivery, String> {
     let permit = shared.peer_sends.try_acquire().ok().filter(|_| !shared.stop.is_cancelled());
     let _permit = permit.ok_or("the node is busy or stopping")?;
     let left = request.deadline.checked_sub(shared.shards.clock().boot_millis());

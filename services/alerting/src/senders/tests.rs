@@ -21,7 +21,7 @@ async fn attempt(senders: &Senders, outcome_of: impl Fn(u64) -> Outcome) -> (Out
             return ready(Err(Skipped::Unavailable("down".to_owned())));
         }
         tried.lock().push(id);
-        ready(Ok(outcome_of(id)))
+        ready(Ok(Delivery::from_legacy(outcome_of(id))))
     };
     let outcome = senders.try_in_turn("ops", &nodes, send).await;
     (outcome, tried.into_inner())

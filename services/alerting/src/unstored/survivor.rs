@@ -11,6 +11,7 @@ use std::{
 use alerts::{DispatchConfig, Level};
 use futures_util::future::join_all;
 use model::{NodeId, Resource, ResourceId, ShardId};
+use raft::PeerCall;
 use tokio::{sync::watch, task::block_in_place};
 use tracing::warn;
 
@@ -23,7 +24,7 @@ use crate::{
     health::unconfirmed::{CheckResult, Coverage, Findings, Situation},
 };
 
-const FINDINGS: &str = "pager-findings";
+static FINDINGS: PeerCall<Vec<ResourceId>, Findings> = PeerCall::json("pager-findings");
 const FINDINGS_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Pager {
@@ -43,9 +44,16 @@ impl Pager {
 
 /// Serves this node's findings to other nodes from now on.
 pub(crate) fn register(shared: &Arc<Shared>) {
-    shared.serve(FINDINGS, |shared, ids: Vec<ResourceId>| async move {
-        shared.unconfirmed.lock().findings(&ids)
-    });
+    let runtime = shared.handle.clone();
+    FINDINGS.register_on(
+        runtime,
+        &shared.shards,
+        Arc::downgrade(shared),
+        |shared, ids, _| async move {
+            let shared = shared.upgrade().ok_or("the node is stopping")?;
+            Ok(shared.unconfirmed.lock().findings(&ids))
+        },
+    );
 }
 
 pub(super) struct Survivor {
@@ -185,7 +193,7 @@ async fn findings_of_peers(shared: &Shared) -> Vec<(NodeId, Findings)> {
         return Vec::new();
     }
     let query = |(node, _)| async move {
-        Some((node, shared.call(node, FINDINGS, suspects, FINDINGS_TIMEOUT).await.ok()?))
+        Some((node, FINDINGS.call(&shared.shards, node, suspects, FINDINGS_TIMEOUT).await.ok()?))
     };
     join_all(shared.shards.peers().into_iter().map(query)).await.into_iter().flatten().collect()
 }

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, ops::Range, time::Duration};
 
-use alerts::{Alert, BurnVerdict, DesiredAlert, Objective};
+use alerts::{Alert, BurnVerdict, DesiredAlert, Objective, OwnProblem};
 use model::{Millis, WallTime, selector::Selector, uptime::UptimeTotals};
 use promql::QueryLimits;
 use series::Scope;
@@ -131,7 +131,7 @@ pub(super) async fn watch(leader: &LeaderState, settings: &Settings) {
             debug!(objective = objective.name, reason, "an objective's alert is left unchanged");
             let summary = format!("the objective {} fails: {reason:.300}", objective.name);
             let about = [("objective", objective.name.as_str())];
-            let alert = settings.self_alert("BellwetherRuleFailing", "warning", &about, summary);
+            let alert = settings.self_alert(OwnProblem::RuleFailing, &about, summary);
             let alert = settings.for_team(alert, &objective.scope);
             failures.push(DesiredAlert { pending_for: FAILURE_PENDING_FOR, ..alert });
         }

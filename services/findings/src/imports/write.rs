@@ -5,7 +5,7 @@
 use std::{cmp::Reverse, collections::HashMap};
 
 use kit::findings::images::ImageName;
-use raft::{AuditRecord, LeaderCallError, ReadError};
+use raft::{AuditRecord, PeerCallError, ReadError};
 use store::{EditError, LimitError};
 
 use super::stored::{IMPORTS, Import};
@@ -28,7 +28,7 @@ pub enum ImportError {
     Edit(#[from] EditError),
     /// The findings do not reflect it yet. A retry is safe.
     #[error("the import is stored, but has not been compared yet: {0}")]
-    NotCompared(#[from] LeaderCallError),
+    NotCompared(#[from] PeerCallError),
 }
 
 impl Findings {

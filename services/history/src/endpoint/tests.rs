@@ -29,7 +29,8 @@ fn endpoint(url: &str, keys: Value) -> Endpoint {
 }
 
 async fn get(endpoint: &Endpoint) -> Result<String, String> {
-    let response = Box::pin(endpoint.access.get(endpoint.url.clone(), HeaderMap::new())).await?;
+    let response = Box::pin(endpoint.access.get(endpoint.url.clone(), HeaderMap::new())).await;
+    let response = response.map_err(|failure| failure.to_string())?;
     Ok(String::from_utf8(body(response, 1 << 20).await?).unwrap())
 }
 

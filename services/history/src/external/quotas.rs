@@ -6,21 +6,21 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use model::NodeId;
+use raft::PeerCall;
 use series::Reservations;
 use tracing::debug;
 
-use crate::{Shared, Unavailable, leader::unreadable};
+use crate::{Shared, Unavailable};
 
-const CALL: &str = "history-quotas";
+static CALL: PeerCall<i64, Reservations> = PeerCall::postcard("history-quotas");
 /// The interval at which a node counts a team's series in its own index.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 pub(crate) fn register(shared: &Arc<Shared>) {
-    shared.shards.register_call(CALL, Arc::clone(shared), |shared, body, _| async move {
-        let since = postcard::from_bytes(&body).map_err(|error| unreadable(error).0)?;
-        let export =
-            move |shared: &Shared| postcard::to_stdvec(&shared.ledger.export(since, shared.now()));
-        shared.blocking(export).await.map_err(|error| error.0)?.map_err(|error| error.to_string())
+    let runtime = shared.threads.handle.clone();
+    CALL.register_on(runtime, &shared.shards, Arc::clone(shared), |shared, since, _| async move {
+        let export = move |shared: &Shared| shared.ledger.export(since, shared.now());
+        shared.blocking(export).await.map_err(|error| error.0)
     });
 }
 
@@ -40,12 +40,7 @@ pub(super) async fn run(shared: &Arc<Shared>) {
 
 /// Returns the value of `since` for the next call.
 async fn import(shared: &Arc<Shared>, node: NodeId, since: i64) -> Result<i64, Unavailable> {
-    let request = postcard::to_stdvec(&since).map_err(unreadable)?;
-    let call = shared.shards.call_node(node, CALL, request, (POLL_INTERVAL, POLL_INTERVAL));
-    let body = call.await.map_err(Unavailable)?;
-    let merge = move |shared: &Shared| {
-        let reservations: Reservations = postcard::from_bytes(&body).map_err(unreadable)?;
-        Ok(shared.ledger.import(reservations, shared.now()))
-    };
-    shared.blocking(merge).await?
+    let response = CALL.call(&shared.shards, node, &since, POLL_INTERVAL).await;
+    let reservations = response.map_err(|error| Unavailable(error.to_string()))?;
+    shared.blocking(move |shared| shared.ledger.import(reservations, shared.now())).await
 }

@@ -60,7 +60,7 @@ impl Shared {
                 self.external.recent.lock().push(request.body);
                 Ok(None)
             }
-            Ok(SendOutcome::Rejected(reason)) => Ok(Some(reason)),
+            Ok(SendOutcome::Rejected(rejection)) => Ok(Some(rejection.reason)),
             Ok(SendOutcome::Retry(reason, _)) => Err(not_stored(&reason)),
             Err(reason) => {
                 self.external.recent.lock().mark_unconfirmed();

@@ -4,12 +4,13 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
 use model::NodeId;
+use raft::PeerCall;
 use serde::{Deserialize, Serialize};
 use series::Labels;
 
 use crate::{History, Shared};
 
-const CALL: &str = "history-store-report";
+static CALL: PeerCall<(), Report> = PeerCall::json_response("history-store-report");
 /// Far shorter than the five minutes after which rules miss a series.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
@@ -37,16 +38,15 @@ impl History {
 }
 
 pub(super) fn register(shared: &Arc<Shared>) {
-    shared.shards.register_call(CALL, Arc::clone(shared), |shared, _, _| async move {
+    CALL.register(&shared.shards, Arc::clone(shared), |shared, (), _| async move {
         let to_map = |labels: Labels| {
             labels.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
         };
         let rejected = shared.external.losses.lock().rejected_series();
-        let report = Report {
+        Ok(Report {
             problems: History(shared).own_store_problems(),
             rejected: rejected.into_iter().map(to_map).collect(),
-        };
-        serde_json::to_vec(&report).map_err(|error| error.to_string())
+        })
     });
 }
 
@@ -61,6 +61,5 @@ pub(super) async fn run(shared: &Shared) {
 
 /// Returns `None` for a node that is down, which has its own alert.
 async fn fetch(shared: &Shared, node: NodeId) -> Option<Report> {
-    let call = shared.shards.call_node(node, CALL, Vec::new(), (POLL_INTERVAL, POLL_INTERVAL));
-    serde_json::from_slice(&call.await.ok()?).ok()
+    CALL.call(&shared.shards, node, &(), POLL_INTERVAL).await.ok()
 }

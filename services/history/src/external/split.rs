@@ -7,7 +7,10 @@ use std::collections::HashSet;
 use series::{Admission, AdmissionController, Batch, Datum, Entry, NAME};
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::{Shared, scrape::REPORT_SERIES};
+use crate::{
+    Shared,
+    scrape::{FAILURE_SERIES, REPORT_SERIES},
+};
 
 /// Unchanged metadata is stored again at the interval at which scrapes report it.
 const METADATA_INTERVAL_MS: u64 = 600_000;
@@ -19,7 +22,7 @@ const MAX_KNOWN_METADATA: usize = 100_000;
 pub fn is_local_metric(name: &str) -> bool {
     name.starts_with("bellwether_")
         || REPORT_SERIES.contains(&name)
-        || matches!(name, "ALERTS" | "ALERTS_FOR_STATE")
+        || matches!(name, FAILURE_SERIES | "ALERTS" | "ALERTS_FOR_STATE")
 }
 
 /// Thanos discards metadata, so it stays local. Targets repeat it, which must not grow the Raft traffic.

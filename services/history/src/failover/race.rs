@@ -42,7 +42,7 @@ pub(super) async fn race<'a, T>(
             Some((node, result)) = running.next() => match result {
                 Ok(response) => return Outcome::Reached(node, Ok(response)),
                 Err(Failure::Final(reason)) => return Outcome::Reached(node, Err(reason)),
-                Err(Failure::Unreachable(reason)) => reasons.push((node, reason)),
+                Err(Failure::Unreachable(reason, _)) => reasons.push((node, reason)),
             },
             () = head_start => {}
         }
@@ -75,7 +75,7 @@ mod tests {
     }
 
     fn dropped(_: NodeId) -> Result<(), Failure> {
-        Err(Failure::Unreachable("timeout".to_owned()))
+        Err(Failure::unreachable("timeout".to_owned()))
     }
 
     #[tokio::test(start_paused = true)]

@@ -2,8 +2,8 @@
 
 use std::{future::pending, sync::Arc, time::Duration};
 
-use futures_util::FutureExt;
-use model::NodeId;
+use futures_util::{FutureExt, TryFutureExt};
+use model::{NodeId, attempt::Side};
 use parking_lot::Mutex;
 use raft::NodeRecord;
 use tokio::time::sleep;
@@ -52,23 +52,36 @@ impl Route {
         shared: &Arc<Shared>,
         request: &R,
     ) -> Result<R::Response, String> {
+        self.try_send(shared, request).await.map_err(|failure| failure.to_string())
+    }
+
+    /// Like [`Self::send`]. The failure has the attempt of the first node that could make one.
+    pub(crate) async fn try_send<R: Outbound>(
+        &self,
+        shared: &Arc<Shared>,
+        request: &R,
+    ) -> Result<R::Response, Failure> {
         let me = shared.shards.node_id();
         let peers = shared.peers();
         if peers.is_empty() || request.server().is_none() {
             *self.0.lock() = State::Direct;
-            return send_from(shared, me, request).await.map_err(|failure| failure.to_string());
+            return send_from(shared, me, request).await;
         }
         let nodes = self.0.lock().candidates(me, peers, R::OVERLAP);
         let head_start = self.head_start(shared, nodes[0], request).boxed();
-        let attempt = |node| send_from(shared, node, request).boxed();
+        let failed = Mutex::new(Vec::new());
+        let record = |failure: &Failure| failed.lock().extend(failure.attempt());
+        let attempt = |node| send_from(shared, node, request).inspect_err(record).boxed();
         match race(&nodes, R::OVERLAP, head_start, attempt).await {
             Outcome::Reached(node, result) => {
                 self.move_to(shared, node, request);
-                result
+                result.map_err(Failure::Final)
             }
             Outcome::Unreachable(reasons) => {
                 self.0.lock().record_failure();
-                Err(describe(me, reasons, &shared.shards.nodes()))
+                let attempt =
+                    failed.lock().iter().copied().min_by_key(|one| one.side() == Side::Own);
+                Err(Failure::Unreachable(describe(me, reasons, &shared.shards.nodes()), attempt))
             }
         }
     }
@@ -131,7 +144,7 @@ impl State {
 }
 
 async fn reaches<R: Outbound>(shared: &Shared, node: NodeId, probe: &R) -> bool {
-    !matches!(send_from(shared, node, probe).await, Err(Failure::Unreachable(_)))
+    !matches!(send_from(shared, node, probe).await, Err(Failure::Unreachable(..)))
 }
 
 /// Reports the server as unreachable until this node reaches it.

@@ -10,7 +10,10 @@ use tokio::time::{Instant, sleep, timeout};
 use tracing::{debug, info, warn};
 use wire::remote_write::{self, Message, Version};
 
-use super::{Bisection, Messages, SendOutcome, Splits, WriteRequest, messages::CUSTOM_BUCKETS};
+use super::{
+    Bisection, Messages, SendOutcome, Splits, WriteRequest, messages::CUSTOM_BUCKETS,
+    request::Rejection,
+};
 use crate::{
     Problem, Shared,
     external::Loss,
@@ -82,7 +85,7 @@ impl<'a> RemoteWriter<'a> {
 
     /// Sends a body that the receiver may have already, so that a rejection is no loss.
     pub(crate) async fn deliver_repetition(&mut self, body: Vec<u8>) {
-        if let Some(reason) = self.send_with_retries(body).await {
+        if let Some(Rejection { reason, .. }) = self.send_with_retries(body).await {
             debug!(reason, "a watermark or a repeated request was rejected");
         }
         self.failure = None;
@@ -103,7 +106,7 @@ impl<'a> RemoteWriter<'a> {
             let entries = part.len() as u64;
             let body = message.part(part.clone());
             let copy = self.receiver.is_external.then(|| body.clone());
-            let Some(reason) = self.send_with_retries(body).await else {
+            let Some(rejection) = self.send_with_retries(body).await else {
                 bisection.accept();
                 has_accepted = true;
                 self.count_sent(entries);
@@ -114,13 +117,13 @@ impl<'a> RemoteWriter<'a> {
                 }
                 continue;
             };
-            if let Some(lost) = bisection.reject(part, &reason, self.limit(max_splits)) {
+            if let Some(lost) = bisection.reject(part, &rejection.reason, self.limit(max_splits)) {
                 self.count_sent(entries - lost);
-                self.count_dropped(lost, &reason);
+                self.count_dropped(lost, &rejection.reason);
                 // Rules do not miss old or repeated samples, and a conflict does not say which samples were stored.
                 if max_splits.is_none()
                     && !self.is_resending
-                    && !reason.starts_with("HTTP 409")
+                    && !rejection.is_conflict()
                     && let Some(body) = copy
                     && let Ok(decoded) = remote_write::decode(Version::V1, &body)
                 {
@@ -163,8 +166,8 @@ impl<'a> RemoteWriter<'a> {
         }
     }
 
-    /// Retries until the body is accepted or rejected. Returns the reason for a rejection.
-    async fn send_with_retries(&mut self, body: Vec<u8>) -> Option<String> {
+    /// Retries until the body is accepted or rejected.
+    async fn send_with_retries(&mut self, body: Vec<u8>) -> Option<Rejection> {
         let mut backoff = BACKOFF;
         let began = Instant::now();
         let request = WriteRequest { receiver: Arc::clone(self.receiver), body };
@@ -174,7 +177,7 @@ impl<'a> RemoteWriter<'a> {
                     info!(receiver = self.receiver.name, "remote write has resumed");
                 }
                 SendOutcome::Accepted => {}
-                SendOutcome::Rejected(reason) => return Some(reason),
+                SendOutcome::Rejected(rejection) => return Some(rejection),
                 SendOutcome::Retry(reason, requested_delay) => {
                     self.is_resending = true;
                     self.shared.counts.failed_sends.fetch_add(1, Relaxed);

@@ -3,6 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use client::{http::describe_chain, retry::retry_after};
+use model::legacy_text;
 use reqwest::{
     Method, Response, StatusCode,
     header::{CONTENT_ENCODING, CONTENT_TYPE},
@@ -35,9 +36,24 @@ pub(crate) struct Reference {
 pub(crate) enum SendOutcome {
     Accepted,
     /// The receiver rejects something in the message.
-    Rejected(String),
+    Rejected(Rejection),
     /// A retryable failure, and the delay that the receiver has requested.
     Retry(String, Option<Duration>),
+}
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Rejection {
+    pub(crate) reason: String,
+    /// Absent in the response of a 0.4.0 node.
+    status: Option<u16>,
+}
+
+impl Rejection {
+    /// Returns true for status 409, with which a receiver does not say which samples it has stored.
+    pub(crate) fn is_conflict(&self) -> bool {
+        let status = self.status.or_else(|| legacy_text::attempts::http_status(&self.reason));
+        status == Some(StatusCode::CONFLICT.as_u16())
+    }
 }
 
 impl Outbound for WriteRequest {
@@ -69,7 +85,7 @@ impl Outbound for WriteRequest {
     }
 
     async fn send(&self, shared: &Shared) -> Result<SendOutcome, Failure> {
-        let response = self.post().await.map_err(Failure::Unreachable)?;
+        let response = self.post().await.map_err(Failure::unreachable)?;
         let status = response.status();
         // The external store has the only copy, so a gateway must not accept or reject samples in its place.
         let is_external = self.receiver.is_external;
@@ -77,7 +93,7 @@ impl Outbound for WriteRequest {
         if is_external && status.is_success() && is_page {
             let reason =
                 format!("HTTP {status} with a web page; check the URL and the credentials");
-            return Err(Failure::Unreachable(reason));
+            return Err(Failure::unreachable(reason));
         }
         if status.is_success() {
             return Ok(SendOutcome::Accepted);
@@ -88,13 +104,15 @@ impl Outbound for WriteRequest {
             && status == StatusCode::BAD_REQUEST
             && (is_page || self.is_always_the_response(&reason).await)
         {
-            return Err(Failure::Unreachable(reason));
+            return Err(Failure::unreachable(reason));
         }
         match status {
             StatusCode::BAD_REQUEST
             | StatusCode::CONFLICT
             | StatusCode::PAYLOAD_TOO_LARGE
-            | StatusCode::UNPROCESSABLE_ENTITY => Ok(SendOutcome::Rejected(reason)),
+            | StatusCode::UNPROCESSABLE_ENTITY => {
+                Ok(SendOutcome::Rejected(Rejection { reason, status: Some(status.as_u16()) }))
+            }
             // Each node has its own token file, source address and proxy.
             StatusCode::UNAUTHORIZED
             | StatusCode::FORBIDDEN
@@ -102,7 +120,7 @@ impl Outbound for WriteRequest {
             | StatusCode::GATEWAY_TIMEOUT
                 if requested_delay.is_none() =>
             {
-                Err(Failure::Unreachable(reason))
+                Err(Failure::unreachable(reason))
             }
             _ => Ok(SendOutcome::Retry(reason, requested_delay)),
         }

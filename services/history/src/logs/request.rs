@@ -87,9 +87,9 @@ impl Outbound for LogRequest {
     }
 
     async fn send(&self, _: &Shared) -> Result<Self::Response, Failure> {
-        let mut response = self.response().await.map_err(Failure::Unreachable)?;
+        let mut response = self.response().await.map_err(Failure::unreachable)?;
         let body = read_body(&mut response, MAX_BODY_BYTES).await;
-        let Some(body) = body.map_err(describe_chain).map_err(Failure::Unreachable)? else {
+        let Some(body) = body.map_err(describe_chain).map_err(Failure::unreachable)? else {
             let reason = endpoint::too_long(MAX_BODY_BYTES);
             return Ok(Err(Error::Query(format!("{reason}; request fewer lines or groups"))));
         };

@@ -34,10 +34,7 @@ mod tests {
     use model::{HealthStatus, Metrics, schema_evolution};
 
     use super::*;
-    use crate::{
-        peers::{JournalRange, encode},
-        resources::tests::shot,
-    };
+    use crate::{peers::JournalRange, resources::tests::shot};
 
     /// Two entries with one batch each, up to index 9, as version 0.2.0 sends them.
     const RELEASED: [u8; 17] = [0, 2, 7, 2, 1, 1, 70, 0, 8, 2, 1, 1, 80, 0, 9, 0, 0];
@@ -50,7 +47,7 @@ mod tests {
 
         let sample = shot(HealthStatus::Unknown, Metrics::default().with("load", 2.0));
         page.entries[1].1.late.push((WallTime(5), sample));
-        let sent = encode(&JournalRange::Page(page.clone()));
+        let sent = postcard::to_stdvec(&JournalRange::Page(page.clone())).unwrap();
         assert!(sent.starts_with(&RELEASED));
         let Ok(JournalRange::Page(received)) = schema_evolution::read(&sent) else { panic!() };
         assert_eq!(received.entries, page.entries);

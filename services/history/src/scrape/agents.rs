@@ -23,7 +23,7 @@ use super::{
     fetch::{Arrival, Attempt, Stored, ingest},
     store,
 };
-use crate::{History, Shared, WriteError};
+use crate::{History, Shared, WriteError, failover::Failure};
 
 /// Half of the largest message to an agent, as for its checks.
 const MAX_ASSIGNMENT_BYTES: usize = 4 << 20;
@@ -245,9 +245,10 @@ impl Stream {
         // A retry of the upload continues after the last page that was stored.
         let done = scrapes.iter().position(|scrape| scrape.at.0 == self.stored_at);
         for scrape in scrapes.into_iter().skip(done.map_or(0, |last| last + 1)) {
-            let AgentScrape { at, duration, page, .. } = scrape;
+            let AgentScrape { at, duration, page, attempt, .. } = scrape;
             let fetched = page.map(|page| Fetched { page, duration, permit: None });
-            let fetched = fetched.map_err(|reason| sanitize(&reason));
+            let fetched =
+                fetched.map_err(|reason| Failure::Unreachable(sanitize(&reason), attempt));
             let seconds = duration.as_secs_f64();
             let attempt = Attempt { time: at.0, seconds, fetched, arrival };
             let Stored { failure, rejection } =

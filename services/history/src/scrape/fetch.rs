@@ -15,7 +15,10 @@ use super::{
     samples::Scraped,
     store,
 };
-use crate::{Shared, WriteError, failover::Route};
+use crate::{
+    Shared, WriteError,
+    failover::{Failure, Route},
+};
 
 /// Maximum size of a page of cached lines that is parsed on an async thread.
 const SMALL_PAGE_BYTES: usize = 256 << 10;
@@ -37,7 +40,7 @@ pub(super) enum Arrival {
 pub(super) struct Attempt {
     pub(super) time: i64,
     pub(super) seconds: f64,
-    pub(super) fetched: Result<Fetched, String>,
+    pub(super) fetched: Result<Fetched, Failure>,
     pub(super) arrival: Arrival,
 }
 
@@ -76,7 +79,7 @@ pub(super) async fn scrape(
     cache: &mut Cache,
 ) -> (f64, Option<String>) {
     let began = Instant::now();
-    let fetched = route.send(shared, &request).await;
+    let fetched = route.try_send(shared, &request).await;
     let seconds = match &fetched {
         Ok(fetched) => fetched.duration.as_secs_f64(),
         Err(_) => began.elapsed().min(request.plan.timeout.as_duration()).as_secs_f64(),
@@ -122,7 +125,7 @@ pub(super) async fn ingest(
                 if is_short { None } else { shared.threads.decoders.acquire().await.ok() };
             (cache.run(shared, is_short, read).await?, permit)
         }
-        Err(reason) => (Scraped::read((&target, &plan), Err(reason), (time, seconds), cache), None),
+        Err(failure) => (Scraped::failed((&target, &plan), &failure, (time, seconds), cache), None),
     };
     drop(permit.take_if(|_| store::is_small(cache, &scraped)));
     let failure = scraped.failure.take().or(scraped.is_outdated.then(|| OUTDATED.to_owned()));

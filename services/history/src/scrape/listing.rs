@@ -3,12 +3,13 @@
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
+use raft::PeerCall;
 use serde::{Deserialize, Serialize};
 
 use super::{Target, TargetState};
 use crate::{History, Shared};
 
-const CALL: &str = "history-last-scrapes";
+static CALL: PeerCall<(), Vec<LastScrape>> = PeerCall::postcard("history-last-scrapes");
 /// A list without one node's errors is better than a slow one.
 const TIMEOUT: Duration = Duration::from_secs(1);
 /// With errors of a few hundred bytes, a response stays within a few megabytes.
@@ -23,8 +24,8 @@ struct LastScrape {
 }
 
 pub(crate) fn register(shared: &Arc<Shared>) {
-    shared.shards.register_call(CALL, Arc::clone(shared), |shared, _, _| async move {
-        postcard::to_stdvec(&last_scrapes(&shared)).map_err(|error| error.to_string())
+    CALL.register(&shared.shards, Arc::clone(shared), |shared, (), _| async move {
+        Ok(last_scrapes(&shared))
     });
 }
 
@@ -57,12 +58,9 @@ impl History {
 
     /// Like [`Self::targets`], with the last scrapes of all nodes that respond.
     pub async fn targets_of_cluster(&self) -> Vec<TargetState> {
-        let call = |node| self.0.shards.call_node(node, CALL, Vec::new(), (TIMEOUT, TIMEOUT));
+        let call = |node| CALL.call(&self.0.shards, node, &(), TIMEOUT);
         let calls: Vec<_> = self.0.peers().into_iter().map(call).collect();
-        let mut scrapes = Vec::new();
-        for body in join_all(calls).await.into_iter().flatten() {
-            scrapes.extend(postcard::from_bytes::<Vec<LastScrape>>(&body).unwrap_or_default());
-        }
+        let mut scrapes: Vec<_> = join_all(calls).await.into_iter().flatten().flatten().collect();
         // An agent's previous node has an older one.
         scrapes.sort_by_key(|scrape| scrape.at);
         let latest: HashMap<_, _> = scrapes.iter().map(|scrape| (scrape.target, scrape)).collect();

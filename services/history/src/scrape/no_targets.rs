@@ -45,20 +45,45 @@ impl NoTargets {
     }
 }
 
+/// A job that has no targets, or too many.
+#[derive(Debug)]
+pub struct IncompleteJob {
+    /// Its name.
+    pub name: String,
+    /// Its team.
+    pub scope: Scope,
+    /// Describes the problem.
+    pub reason: String,
+    /// False if there may just be nothing to scrape at present.
+    is_failure: bool,
+}
+
 impl History {
     /// Describes the problem of each job within a scope that has no targets or too many, by its name.
     #[must_use]
     pub fn incomplete_jobs(&self, scope: &Scope) -> BTreeMap<String, String> {
+        let own = self.all_incomplete_jobs().into_iter().filter(|job| scope.contains(&job.scope));
+        own.map(|job| (job.name, job.reason)).collect()
+    }
+
+    /// Returns the jobs that miss targets because their discovery fails or a limit is reached.
+    #[must_use]
+    pub fn failing_jobs(&self) -> Vec<IncompleteJob> {
+        self.all_incomplete_jobs().into_iter().filter(|job| job.is_failure).collect()
+    }
+
+    fn all_incomplete_jobs(&self) -> Vec<IncompleteJob> {
         let targets = &self.0.targets;
         let mut counts = BTreeMap::<String, usize>::new();
         for (job, _) in targets.all.lock().keys() {
             *counts.entry(job.clone()).or_default() += 1;
         }
         let settings = self.0.current_settings();
-        let mut problems = BTreeMap::new();
-        for job in settings.scrape_configs.iter().filter(|job| scope.contains(&job.scope)) {
+        let mut problems = Vec::new();
+        for job in &settings.scrape_configs {
             let max = job.max_targets();
             let reason = targets.empty_jobs.lock().get(&job.name).cloned().flatten();
+            let is_failure = matches!(reason, Some(NoTargets::Failed(_)) | None);
             let problem = match reason {
                 Some(NoTargets::Failed(error)) => format!("its discovery fails: {error}"),
                 Some(NoTargets::NotFound) if job.selects_resources() => {
@@ -73,7 +98,12 @@ impl History {
                 }
                 None => continue,
             };
-            problems.insert(job.name.clone(), problem);
+            problems.push(IncompleteJob {
+                name: job.name.clone(),
+                scope: job.scope.clone(),
+                reason: problem,
+                is_failure,
+            });
         }
         problems
     }

@@ -1,16 +1,18 @@
 //! Turns the body of a scrape into samples, and adds those about the scrape itself.
 
+use model::attempt::Cause;
 use series::{Batch, Datum, Labels, Metadata, NAME, STALE};
 use wire::{
     MAX_DECODED_BYTES,
     exposition::{self, Format, Line, Sample, SeriesKey, Visitor},
 };
+use xxhash_rust::xxh3::xxh3_128;
 
 use super::{
     Job, Plan, Target,
     cache::{Cache, Lookup, Presence},
 };
-use crate::query::LOOKBACK;
+use crate::{failover::Failure, query::LOOKBACK};
 
 /// Metadata rarely changes: it is stored with the first scrape, and then at this interval.
 const METADATA_INTERVAL_MS: i64 = 600_000;
@@ -25,6 +27,9 @@ pub(crate) const REPORT_SERIES: [&str; 8] = [
     "scrape_sample_limit",
     "scrape_body_size_bytes",
 ];
+
+/// The series that says why the connection to a target with a profile has failed, while it does.
+pub(crate) const FAILURE_SERIES: &str = "scrape_failure";
 
 /// The samples of one scrape.
 #[derive(Default)]
@@ -101,6 +106,21 @@ impl Scraped {
         }
         reader.finish(seconds)
     }
+
+    /// Like [`Self::read`], for a request that got no page.
+    pub(super) fn failed(
+        source: (&Target, &Plan),
+        failure: &Failure,
+        (time, seconds): (i64, f64),
+        cache: &mut Cache,
+    ) -> Self {
+        let mut reader = Reader::new(source, time, cache);
+        reader.result.failure = Some(failure.to_string());
+        if let Some(attempt) = failure.attempt().filter(|_| source.1.job.profile.is_some()) {
+            reader.add_cause(attempt.cause);
+        }
+        reader.finish(seconds)
+    }
 }
 
 impl Visitor for Reader<'_> {
@@ -141,8 +161,11 @@ impl Visitor for Reader<'_> {
 
 impl<'a> Reader<'a> {
     fn new((target, plan): (&'a Target, &'a Plan), time: i64, cache: &'a mut Cache) -> Self {
-        let with_metadata = cache.tracked().nth(report_series(&plan.job).len()).is_none()
-            || time % METADATA_INTERVAL_MS < plan.interval.0.cast_signed();
+        let is_regular = |labels: &&Labels| labels.name() != FAILURE_SERIES;
+        let is_first_page =
+            cache.tracked().filter(is_regular).nth(report_series(&plan.job).len()).is_none();
+        let with_metadata =
+            is_first_page || time % METADATA_INTERVAL_MS < plan.interval.0.cast_signed();
         Self {
             target,
             plan,
@@ -239,6 +262,16 @@ impl<'a> Reader<'a> {
             self.covered_bytes += labels.view().size() + 11;
         }
         values[position].get_or_insert(value);
+    }
+
+    /// Lets profiles tell a stopped service from a fault of the monitor.
+    fn add_cause(&mut self, cause: Cause) {
+        let labels = self.target.labels.with(NAME, FAILURE_SERIES).with("cause", cause.as_str());
+        let key = xxh3_128(format!("{FAILURE_SERIES} {}", cause.as_str()).as_bytes()).to_le_bytes();
+        if let Some(position) = self.position(Some(key), || Some(labels)) {
+            self.cache.series[position].now = Presence::Tracked;
+            self.set(position, 1.0);
+        }
     }
 
     /// Adds the series about the scrape, and staleness markers.

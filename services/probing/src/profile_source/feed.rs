@@ -202,6 +202,7 @@ fn round(
         targets: &targets.collect::<Vec<_>>(),
         push_interval: PUSH_INTERVAL,
         rejected_series: &history.rejected_series(),
+        stored: &|id| shards.local_resource(id),
         has_discovered: &|job| discovered.contains(job),
         is_within: &|id, scope| {
             shards.local_resource(id).is_some_and(|row| scope.selector().matches(&row.spec.labels))

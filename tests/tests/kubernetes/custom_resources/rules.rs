@@ -58,6 +58,9 @@ async fn integration_kubernetes_an_alert_outlasts_an_invalid_edit_an_outage_and_
     let since = firing_since(&client).await?;
     apply(&plane, "PrometheusRule", ("queues", "backlog"), rules("absent(")).await?;
     until_ignored(&client, "queues/backlog", "spec.groups.0.rules.0.expr").await?;
+    let rejected = "PrometheusRule queues/backlog in test";
+    let list = until_text(&client, "/api/v1/analysis/not-in-force", rejected).await?;
+    assert_eq!(list["items"][0]["has_previous"], true);
 
     proxy.stall();
     let leader = leader_of_meta(&client).await?;

@@ -112,6 +112,7 @@ impl Team {
             "infrastructure/resources/{id}/observations" => json!({"outcome": "ok"}),
             "infrastructure/observations" => json!([{"resource_id": db, "outcome": "ok"}]),
             "infrastructure/resources/{id}/ports" => json!({}),
+            "infrastructure/resources/{id}/faults/dismiss" => json!({"code": "check"}),
             "infrastructure/maintenance/{name}" => json!({"resource_ids": [self.resource("web")],
                 "reason": name, "starts_at": hours_from_now(5).to_string(), "ends_at": hours_from_now(6).to_string()}),
             "routing/preview" => json!({"items": [{"labels": {"alertname": "Backlog"}},

@@ -6,6 +6,7 @@ import { Empty, Heading, Hint, QueryView } from "../../components/layout";
 import { TimeRangePicker, useTimeRange } from "../../components/timeRange";
 import { Changes } from "./Changes";
 import { Doctor } from "./Doctor";
+import { NotInForce } from "./NotInForce";
 import { Scorecard } from "./Scorecard";
 
 const ANOMALY_RANGE = "1d";
@@ -39,6 +40,7 @@ const TABS = [
   { path: "anomalies", name: "Anomalies", Content: Anomalies, range: ANOMALY_RANGE, allowsSelector: true },
   { path: "changes", name: "Changes", Content: Changes, range: "1h", allowsSelector: true },
   { path: "doctor", name: "Doctor", Content: Doctor, allowsSelector: true },
+  { path: "not-in-force", name: "Not in force", Content: NotInForce, allowsSelector: true },
   { path: "scorecard", name: "Scorecard", Content: Scorecard },
 ];
 

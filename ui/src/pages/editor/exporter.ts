@@ -9,7 +9,7 @@ import type { Keys } from "./draft";
 export function describeExporter({ products, metrics, error }: RecognizedExporter): string {
   if (error) return `The product is not recognized yet, because the scrape failed: ${error}`;
   if (products.length === 0)
-    return `No profile recognizes its ${number(metrics)} metrics, so they have no health rules.`;
+    return `No profile recognizes its ${number(metrics)} metrics, so only a probe_success or *_up gives it health.`;
   return `Recognized ${products.join(" and ")}.`;
 }
 

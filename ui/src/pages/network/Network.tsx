@@ -24,7 +24,7 @@ function useMetrics(ports: Port[]) {
   const labels = ports.length > MAX_MEASURED ? "neighbor_device" : "neighbor_name";
   const { data, failure } = useQuery(ports.length > 0 ? `utilization ${labels}` : null, 5, {
     load: (signal) =>
-      listResources<Measured>({ resource_type: "NETWORK_INTERFACE", labels, fields: "metrics,reason" }, signal),
+      listResources<Measured>({ resource_type: "NETWORK_INTERFACE", labels, fields: "metrics,reason_code" }, signal),
   });
   const measured = useMemo(() => new Map(data?.map((row) => [row.resource_id, row])), [data]);
   return { measured, failure };

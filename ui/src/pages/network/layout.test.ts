@@ -74,7 +74,7 @@ test("ports that name each other link two sources, and a loop on one device is n
 });
 
 test("a disabled port is no link", () => {
-  const { links } = network([{ ...port("a", "1", "old", "1"), reason: "disabled" }, port("a", "2", "new", "1")]);
+  const { links } = network([{ ...port("a", "1", "old", "1"), reason_code: "unused" }, port("a", "2", "new", "1")]);
   expect(links.map(({ to }) => to)).toEqual(["?new"]);
 });
 

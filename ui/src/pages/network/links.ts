@@ -2,8 +2,8 @@
 
 import { HEALTH_STATUSES, type Health, type ListedResource, type Resource } from "../../api/types";
 
-export type Port = Pick<ListedResource, "resource_id" | "name" | "labels" | "health_status" | "reason">;
-export type Measured = Pick<Resource, "resource_id" | "metrics" | "reason">;
+export type Port = Pick<ListedResource, "resource_id" | "name" | "labels" | "health_status" | "reason" | "reason_code">;
+export type Measured = Pick<Resource, "resource_id" | "metrics" | "reason_code">;
 export type Device = Pick<ListedResource, "name" | "health_status">;
 export type Devices = ReadonlyMap<string, Device>;
 
@@ -26,8 +26,8 @@ export const nameOf = (key: string, devices: Devices): string =>
   devices.get(key)?.name ?? key.slice(1).replace(/\n.*/, "");
 
 /** Returns true if a port has no link, and that is no fault. */
-export const isUnused = ({ health_status, reason }: Port): boolean =>
-  health_status === "HEALTHY" && /^(not connected|disabled|not present)/.test(reason);
+export const isUnused = ({ health_status, reason_code }: Port): boolean =>
+  health_status === "HEALTHY" && reason_code === "unused";
 
 export const worst = (all: Health[]): Health => HEALTH_STATUSES.find((health) => all.includes(health)) ?? "HEALTHY";
 
@@ -90,7 +90,7 @@ function pair(near: Port[], far: Port[]): [Port, Port?][] {
 }
 
 export function linksOf(all: Port[], devices: Devices, measured: ReadonlyMap<string, Measured>): NetworkLink[] {
-  // A disabled port retains its neighbour. The watch omits the reason of a healthy port.
+  // A disabled port retains its neighbour. The watch does not update the reason code of a healthy port.
   const ports = all.filter((port) => !isUnused({ ...port, ...measured.get(port.resource_id) }));
   const neighbors = neighborsOf(ports, devices);
   const [from, to] = [(port: Port) => port.labels.device ?? "", (port: Port) => neighbors.get(port) ?? ""];

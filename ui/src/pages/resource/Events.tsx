@@ -7,6 +7,7 @@ import { capitalize, formatTimestamp } from "../../base/format";
 import { encodeSegment } from "../../base/url";
 import { HealthLabel } from "../../components/health";
 import { Card, Dialog, QueryView, StatList, Table } from "../../components/layout";
+import { describeEndings } from "./faults";
 
 /** The OpenAPI document leaves `decided_from` untyped, because its shape changes with the health rules. */
 type ResourceEvent = Event & {
@@ -15,11 +16,10 @@ type ResourceEvent = Event & {
 
 const MAX_EVENTS = 20;
 
-function describe({ type, data: { infrastructure_status: status } }: ResourceEvent): string {
+function describe({ type, data: { infrastructure_status: status, reason_code } }: ResourceEvent): string {
   if (type.endsWith("declared.v1")) return "Resource created.";
   if (type.endsWith("changed.v1")) return "Configuration changed.";
-  if (status.reason.startsWith("maintenance paused:"))
-    return status.reason.includes(" is over") ? "Resumed." : "Paused.";
+  if (reason_code === "paused") return "Paused.";
   return status.reason || (status.previous_status ? `Previously ${status.previous_status.toLowerCase()}.` : "");
 }
 
@@ -65,6 +65,11 @@ export function Events({ resource }: { resource: Resource }) {
           Details
         </button>
       )}
+      {describeEndings(event.data.ended_faults ?? []).map((ending) => (
+        <div key={ending} className="muted">
+          {ending}
+        </div>
+      ))}
     </>
   );
   if (query.data?.length === 0) return null;

@@ -13,7 +13,7 @@ import { metricOf, trafficColumns } from "../network/traffic";
 type Row = Port & Measured;
 
 const MAX_ROWS = 100;
-const FIELDS = "name,labels,health_status,reason,metrics";
+const FIELDS = "name,labels,health_status,reason,reason_code,metrics";
 
 function Neighbor({ labels: { neighbor_device: id, neighbor_name: name, neighbor_port: port } }: Row) {
   const text = [name, port].filter(Boolean).join(" ");

@@ -21,6 +21,7 @@ import { labelFilterUrl, parseSelector } from "../../live/search";
 import { CheckDetails } from "./CheckDetails";
 import { CheckTarget } from "./CheckTarget";
 import { Events } from "./Events";
+import { EndedFaults, OpenFaults } from "./FaultCards";
 import { Heartbeat } from "./Heartbeat";
 import { History } from "./History";
 import { OpenPorts } from "./OpenPorts";
@@ -70,8 +71,6 @@ function Summary({ resource, upstream }: { resource: ResourceData; upstream?: st
   const receivers = incident?.notified.length ? `Notified ${incident.notified.join(", ")}` : "No one notified";
   const notificationStatus = incident?.acknowledged_by ? `Acknowledged by ${incident.acknowledged_by}` : receivers;
   const isDiscovered = "source" in resource.check;
-  // Until the first result, `last_updated` is the time of the declaration.
-  const hasNoResult = /^not checked yet|; this check has never reported$/.test(resource.reason);
   const reasons = [...new Set(alerting?.alerts.flatMap((alert) => alert.reasons))];
   return (
     <section className="card" aria-label="Summary">
@@ -92,7 +91,7 @@ function Summary({ resource, upstream }: { resource: ResourceData; upstream?: st
           ["Duration", <Age key="" since={since} />, `since ${timeOfDay(since, now())}`],
           [
             isDiscovered ? "Last updated" : `Last checked (${Object.keys(resource.check)[0]})`,
-            hasNoResult ? (
+            resource.never_observed ? (
               "Never"
             ) : (
               <>
@@ -220,6 +219,7 @@ function Details({ resource }: { resource: ResourceData }) {
         </Warning>
       ))}
       <Summary resource={resource} upstream={checkDetails.data?.replication?.upstream?.resource_id} />
+      <OpenFaults resource={resource} />
       {resource.ping_url && <Heartbeat resource={resource} url={resource.ping_url} />}
       {"log" in resource.check && <CheckDetails query={checkDetails} title="Log" />}
       <History resource={resource} tables={checkDetails.data?.tables} />
@@ -237,6 +237,7 @@ function Details({ resource }: { resource: ResourceData }) {
       <Relations resource={resource} />
       <ResourceCapacity id={id} />
       <ImpactCard id={id} />
+      <EndedFaults resource={resource} />
       <Events resource={resource} />
     </>
   );

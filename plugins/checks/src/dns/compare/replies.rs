@@ -159,7 +159,7 @@ async fn send(
             code => Err(ProbeError::failed(format!("returned {}", code_name(code)))),
         },
         Err(error) if error == ProbeError::timed_out(Phase::Waiting, peer) => {
-            Err(ProbeError::failed("no response"))
+            Err(error.map_reason(|_| "no response".to_owned()))
         }
         Err(error) => Err(error),
     }

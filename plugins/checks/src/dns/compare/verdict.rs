@@ -6,7 +6,7 @@
 use std::{cmp::Reverse, collections::BTreeMap};
 
 use client::ProbeError;
-use model::{Metrics, Millis, Miss, Outcome, WallTime};
+use model::{Metrics, Millis, Miss, Outcome, WallTime, attempt::Cause};
 
 use super::replies::{Answer, Reply};
 use crate::machine::count;
@@ -58,6 +58,10 @@ impl Rules {
                 Err(missed) => misses.push(missed),
             }
         }
+        // Another node may reach a server that this one does not.
+        let errors = replies.iter().filter_map(|reply| reply.answer.as_ref().err());
+        let mut attempts = errors.filter(|error| error.is_failure()).map(ProbeError::attempt);
+        let unreached = attempts.find(|attempt| attempt.cause != Cause::BadResponse);
         metrics.set("servers", count(answers.len() + failures.len()));
         metrics.set("servers_failed", count(failures.len()));
         // A monitor without IPv6 can still judge the other addresses.
@@ -71,9 +75,11 @@ impl Rules {
             let miss = miss
                 .filter(|_| answers.is_empty())
                 .or(misses.first().filter(|_| reasons.is_empty()));
-            return Err(
-                miss.map_or_else(|| ProbeError::failed(reasons.join("; ")), |miss| (*miss).clone())
-            );
+            return Err(match (miss, unreached) {
+                (Some(miss), _) => (*miss).clone(),
+                (None, Some(attempt)) => ProbeError::of(attempt, reasons.join("; ")),
+                (None, None) => ProbeError::failed(reasons.join("; ")),
+            });
         }
         let mut differences = self.lagging(&answers, timers, metrics);
         differences.extend(self.disagreement(&answers, metrics));
@@ -82,7 +88,10 @@ impl Rules {
             differences.into_iter().partition(|one| now.since(timers[&one.timer]) >= self.grace);
         failures.extend(overdue.into_iter().map(|one| one.text));
         match miss {
-            _ if !failures.is_empty() => Ok(Outcome::warning(failures.join("; "))),
+            _ if !failures.is_empty() => {
+                metrics.facts_mut().attempt = unreached;
+                Ok(Outcome::warning(failures.join("; ")))
+            }
             Some(miss) => Err((*miss).clone()),
             None => {
                 Ok(Outcome::Passed { message: self.note(&recent, answers.len(), misses.len()) })

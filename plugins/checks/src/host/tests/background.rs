@@ -50,7 +50,7 @@ async fn smart_failure_outlasts_standby() {
         r#"{"smartctl": {"messages": [{"string": "Device is in STANDBY mode"}]}}"#,
     );
     let sample = read(smart, &host).await.1;
-    let message = "smart_disks_failed concerns sda; disk sda reports a SMART failure";
+    let message = "disk sda reports a SMART failure; smart_disks_failed concerns sda";
     assert_eq!(outcome(&sample, &["smart_disks_failed"]), passed(message));
 }
 
@@ -133,7 +133,11 @@ async fn failed_units_are_named_without_a_process_for_each_check() {
             if sample.metrics.get("systemd_units_failed") == Some(2.0) {
                 assert_eq!(sample.facts[0].1, "a.service, b.mount");
                 assert_eq!(outcome(&sample, &[]), passed(""), "it requires a threshold");
-                assert_eq!(sample.subjects["systemd_units_failed"], "a.service, b.mount");
+                let subjects = sample.subjects["systemd_units_failed"].iter().map(|one| &one.name);
+                assert_eq!(
+                    subjects.collect::<Vec<_>>(),
+                    ["a.service, b.mount", "a.service", "b.mount"]
+                );
                 found += 1;
             }
             tokio::time::sleep(Duration::from_millis(10)).await;
@@ -187,7 +191,7 @@ async fn contention_names_the_top_cgroup_in_both_versions() {
     ] {
         assert_eq!(rows(&sample, &format!("{table}_contention")), rates);
         assert_eq!(sample.facts[0].1, "/system.slice/b.service uses the most");
-        let subject = &sample.subjects[&format!("pressure_{table}_some_percent")];
+        let subject = &sample.subjects[&format!("pressure_{table}_some_percent")][0].name;
         assert_eq!(subject, "top cgroup: b.service");
     }
     for file in ["{}/memory.current", "memory{}/memory.usage_in_bytes"] {
@@ -207,7 +211,7 @@ async fn the_first_run_of_a_contention_already_has_rates() {
         write("500000000");
     };
     let ((_, sample), ()) = tokio::join!(read(Cgroups::<0>::default(), &host), work);
-    assert_eq!(sample.subjects["cpu_usage_percent"], "top cgroup: a.service");
+    assert_eq!(sample.subjects["cpu_usage_percent"][0].name, "top cgroup: a.service");
 }
 
 #[tokio::test]

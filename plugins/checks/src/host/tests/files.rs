@@ -19,7 +19,7 @@ use parking_lot::Mutex;
 use serde_json::{Value, json};
 
 use crate::{
-    host::{HostCheck, evaluate, sample::Sample, sampler::Collector, statvfs},
+    host::{HostCheck, evaluate, sample::Sample, sampler::Collector, statvfs, subjects},
     machine::fake::FakeHost,
     testing::spec,
 };
@@ -48,7 +48,8 @@ pub(super) fn assert_series(sample: &Sample, expected: &[&str]) {
     }
 }
 
-/// Evaluates a sample for a resource with a threshold of 0 on each of these metrics.
+/// Evaluates a sample for a resource with a threshold of 0 on each of these metrics. The text names the worst subjects,
+/// as it does for an older node.
 pub(super) fn outcome(sample: &Sample, metrics: &[&str]) -> Outcome {
     let (warning, direction) = (Some(0.0), Direction::Above);
     let limit = Threshold {
@@ -61,7 +62,11 @@ pub(super) fn outcome(sample: &Sample, metrics: &[&str]) -> Outcome {
     };
     let mut policy = spec(&json!({"host": {}})).policy;
     policy.thresholds = metrics.iter().map(|metric| ((*metric).to_owned(), limit)).collect();
-    evaluate(sample, sample.faults.clone(), &policy)
+    let mut outcome = evaluate(sample, sample.faults.clone());
+    let mut metrics = sample.metrics.clone();
+    metrics.facts_mut().subjects = subjects(sample, &policy);
+    model::facts::for_rules(&mut outcome, &mut metrics, model::fault::FAULT_RULES - 1);
+    outcome
 }
 
 pub(super) fn passed(message: &str) -> Outcome {
@@ -141,6 +146,11 @@ fn disks_have_latency_and_throughput() {
     let metrics = ["disk_latency_ms", "disk_latency_ms:sda", "disk_io_bytes_per_sec"];
     assert_eq!(metrics.map(|name| sample.metrics.get(name)), [10_000.0, 30.0, 30_720.0].map(Some));
     assert_eq!(outcome(&sample, &["disk_latency_ms"]), passed("disk_latency_ms concerns sdb"));
+    let slowest = sample.subjects["disk_latency_ms"].iter().map(|disk| (&*disk.name, disk.value));
+    assert_eq!(
+        slowest.collect::<Vec<_>>(),
+        [("sdb", 10_000.0), ("sda", 30.0), ("dm-0 (vg-root)", 30.0)]
+    );
     assert_series(&sample, &[r#"node_disk_write_time_seconds_total{device="sda"} 0.3"#]);
 }
 
@@ -158,7 +168,7 @@ fn traffic_is_counted_on_devices_only() {
     }
     assert_eq!(sample.metrics.network_io_bytes_per_sec, Some(150.0));
     assert_eq!(sample.metrics.get("network_errors_per_sec:eth0"), Some(3.0));
-    assert_eq!(sample.subjects["network_errors_per_sec"], "eth0");
+    assert_eq!(sample.subjects["network_errors_per_sec"][0].name, "eth0");
     let expected =
         json!([["eth0", "up", 100.0, 50.0, 3.0, 1.0], ["br0", "", 100.0, 50.0, 3.0, 1.0]]);
     assert_eq!(rows(&sample, "interfaces"), expected);

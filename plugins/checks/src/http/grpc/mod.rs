@@ -8,7 +8,7 @@ use std::sync::Arc;
 use client::{Budget, Phase, ProbeError, tls::NOT_TLS};
 use futures_util::future::BoxFuture;
 use hyper::header::{CONTENT_TYPE, HeaderValue, TE};
-use kit::{CheckContext, CheckKind, Probe, ProbeResult, Prober, Shared, conclude};
+use kit::{CheckContext, CheckKind, Probe, ProbeResult, Prober, Shared};
 use model::Outcome;
 use tokio::time::Instant;
 
@@ -106,7 +106,7 @@ impl Probe for GrpcProbe {
         Box::pin(async move {
             let (budget, mut measurements) = (Budget::until(deadline), Measurements::default());
             let result = self.execute(budget, &mut measurements).await;
-            conclude(result, Measurements { status: None, ..measurements }.metrics(budget))
+            self.http.conclude(result, &Measurements { status: None, ..measurements }, budget)
         })
     }
 }

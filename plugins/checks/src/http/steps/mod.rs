@@ -15,7 +15,7 @@ use client::{
     timings::{millis, put},
 };
 use futures_util::future::BoxFuture;
-use kit::{CheckContext, CheckKind, Probe, ProbeResult, Prober, Shared, conclude};
+use kit::{CheckContext, CheckKind, Probe, ProbeResult, Prober, Shared};
 use model::{Metrics, Outcome};
 use tokio::time::Instant;
 
@@ -69,7 +69,8 @@ impl Probe for StepsProbe {
                 let (rest, mut measurements) = (budget.share(1), Measurements::default());
                 let outcome = step.run(&mut session, rest, &mut measurements).await;
                 put(&mut metrics, &format!("step_duration_ms:{}", n + 1), millis(rest.elapsed()));
-                expiries.extend(measurements.expiry);
+                expiries
+                    .extend(measurements.expiry.map(|expiry| (expiry, step.http.plan.min_days)));
                 // A certificate warning is retained, but does not end the run.
                 if !outcome.as_ref().is_ok_and(Outcome::is_passed) {
                     result = outcome;
@@ -79,10 +80,14 @@ impl Probe for StepsProbe {
                 }
             }
             put(&mut metrics, "duration_ms", millis(budget.elapsed()));
-            if let Some(expiry) = expiries.iter().min() {
+            if let Some((expiry, _)) = expiries.iter().min() {
                 put(&mut metrics, "certificate_expiry_days", expiry.days_left());
             }
-            conclude(result, metrics)
+            let expiring = expiries.iter().filter(|(expiry, min_days)| {
+                min_days.is_some_and(|min_days| !expiry.verdict(min_days).is_passed())
+            });
+            let (expiry, min_days) = expiring.min().map(|(expiry, days)| (expiry, *days)).unzip();
+            crate::expiry::conclude(result, metrics, expiry, min_days.flatten())
         })
     }
 }

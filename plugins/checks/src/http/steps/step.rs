@@ -29,7 +29,7 @@ pub(super) struct Session {
 /// A compiled step.
 pub(super) struct Step {
     label: String,
-    http: HttpProbe,
+    pub(super) http: HttpProbe,
     /// The URL as written, because parsing escapes the braces of variables.
     url: String,
     body_secrets: BTreeMap<String, String>,

@@ -92,6 +92,22 @@ async fn expiry_warning_does_not_hide_a_failure() {
 }
 
 #[tokio::test]
+async fn an_expiring_certificate_and_a_wrong_response_are_separate_faults() {
+    let test_ca = TestCa::new();
+    let file = test_ca.file();
+    let address = server(test_ca.issue_for_days("localhost", 7)).await;
+    for (status, expected) in
+        [(200, &["certificate_expiry"][..]), (204, &["check", "certificate_expiry"])]
+    {
+        let keys = json!({"min_days": 14, "status": [status]});
+        let result = run_check(check(address, file.path(), keys)).await;
+        let ProbeResult::Concluded { metrics, .. } = result else { panic!("{result:?}") };
+        let codes: Vec<_> = metrics.facts().faults.iter().map(|fault| &*fault.name).collect();
+        assert_eq!(codes, expected);
+    }
+}
+
+#[tokio::test]
 async fn the_name_to_verify_follows_the_host_header_or_server_name() {
     let test_ca = TestCa::new();
     let (file, address) = (test_ca.file(), server(test_ca.issue("shop.example", GOOD)).await);

@@ -12,13 +12,14 @@ use hyper::header::{
     CONNECTION, HeaderValue, SEC_WEBSOCKET_ACCEPT, SEC_WEBSOCKET_KEY, SEC_WEBSOCKET_VERSION,
     UPGRADE,
 };
-use kit::{CheckContext, CheckKind, Probe, ProbeResult, Prober, Shared, conclude};
+use kit::{CheckContext, CheckKind, Probe, ProbeResult, Prober, Shared};
 use model::{Outcome, redact};
 use tokio::time::{Instant, timeout_at};
 use tokio_tungstenite::{
     WebSocketStream,
     tungstenite::{
         Error, Message,
+        error::ProtocolError,
         handshake::{client::generate_key, derive_accept_key},
         protocol::{CloseFrame, Role, WebSocketConfig, frame::coding::CloseCode},
     },
@@ -138,6 +139,9 @@ impl WebSocketProbe {
         let broken = |error| match error {
             Error::Io(error) => peer.classify_error(&error, Phase::Waiting),
             Error::Capacity(_) => ProbeError::failed("a message exceeds 1 MiB"),
+            reset @ Error::Protocol(ProtocolError::ResetWithoutClosingHandshake) => {
+                ProbeError::closed(Phase::Waiting, peer.address()).map_reason(|_| reset.to_string())
+            }
             other => ProbeError::failed(other.to_string()),
         };
         if let Some(text) = &self.send {
@@ -183,7 +187,7 @@ impl Probe for WebSocketProbe {
         Box::pin(async move {
             let (budget, mut measurements) = (Budget::until(deadline), Measurements::default());
             let result = self.execute(budget, &mut measurements).await;
-            conclude(result, Measurements { status: None, ..measurements }.metrics(budget))
+            self.http.conclude(result, &Measurements { status: None, ..measurements }, budget)
         })
     }
 }

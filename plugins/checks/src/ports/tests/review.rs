@@ -86,6 +86,33 @@ fn ports_that_are_each_seen_once_are_no_warning() {
 }
 
 #[test]
+fn a_port_joins_the_baseline_at_its_own_first_scan() {
+    let mut stored = Stored::new(&json!({"host": "a", "scan": ["1-99"], "ignore": [25]}));
+    assert_eq!(stored.scan("22"), Healthy);
+    stored.redeclare(&json!({"host": "a", "scan": ["1-500"]}));
+    let scans = ["22 25 443", "22 25 443", "22 25 443 444", "22 25 443 444"];
+    assert_eq!(scans.map(|open| stored.scan(open)), [Healthy, Healthy, Healthy, Warning]);
+}
+
+#[test]
+fn each_missing_port_and_each_confirmed_new_one_is_a_fault() {
+    let keys = json!({"host": "a", "expect": [22, 443]});
+    let scan = |redis| {
+        let ports = ["22", "443", "80", "6379"].map(|port| port.parse().unwrap());
+        let states = ports.into_iter().zip([State::Refused, State::Silent, State::Open, redis]);
+        let scans = [("192.0.2.9".parse().unwrap(), states.collect())];
+        Findings::of_scans(&scans).conclude(&check(&keys), Metrics::default())
+    };
+    let mut stored = Stored::new(&keys);
+    stored.store(scan(State::Refused));
+    let reviewed = review(scan(State::Open), &stored.resource, |_| BTreeMap::new(), WallTime(2));
+    let ProbeResult::Diagnosed { metrics, .. } = reviewed else { panic!() };
+    let faults = metrics.facts().faults.iter().map(|one| (&*one.name, one.subject().unwrap()));
+    let expected = [("missing_port", "22"), ("missing_port", "443"), ("unexpected_port", "80")];
+    assert_eq!(faults.collect::<Vec<_>>(), expected);
+}
+
+#[test]
 fn a_declared_list_replaces_the_baseline() {
     let mut stored = Stored::new(&json!({"host": "a"}));
     assert_eq!(stored.scan("22 80"), Healthy);

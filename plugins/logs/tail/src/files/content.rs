@@ -83,6 +83,11 @@ impl Mark {
         self.hashes.zip(other.hashes).is_some_and(|(own, other)| own.first_line == other.first_line)
     }
 
+    /// Returns true if `bytes` are all the hashed bytes before the offset.
+    pub(super) fn follows(&self, bytes: &[u8]) -> bool {
+        self.hashes.is_some_and(|hashes| hashes.tail == xxh3_64(bytes))
+    }
+
     /// Returns true if a file that starts with `head` may have the marked content, or the first part of it.
     pub(super) fn may_start_with(&self, head: &[u8]) -> bool {
         let Some(hashes) = self.hashes.filter(|_| self.offset > 0) else { return false };
@@ -107,6 +112,11 @@ impl Cursor {
         self.head.extend_from_slice(&bytes[..bytes.len().min(HASHED_BYTES - self.head.len())]);
         self.tail.extend_from_slice(&bytes[bytes.len().saturating_sub(HASHED_BYTES)..]);
         self.tail.drain(..self.tail.len().saturating_sub(HASHED_BYTES));
+    }
+
+    /// Returns the hashed bytes before the offset.
+    pub(super) fn tail(&self) -> &[u8] {
+        &self.tail
     }
 
     pub(super) fn is_utf16(&self) -> bool {

@@ -10,7 +10,8 @@ use memchr::{memchr, memrchr};
 use super::{
     Record,
     content::{Content, race},
-    list::Entry,
+    list::{Entry, Role},
+    trimmed::Endings,
 };
 use crate::{Budget, Gap, MAX_LINE_BYTES, Origin, Scan};
 
@@ -52,7 +53,7 @@ pub(super) fn lines(
         }
     }
     record.mark = cursor.mark();
-    let origin = Origin { source: &entry.log.path, at: entry.stamp.modified_at };
+    let origin = Origin { source: &entry.log.path, sender: "", at: entry.stamp.modified_at };
     let is_idle = now.abs_diff(record.changed_at) >= UNFINISHED_TIMEOUT_MS;
     loop {
         let chunk = content.after(&cursor, MAX_LINE_BYTES)?;
@@ -87,6 +88,10 @@ pub(super) fn lines(
             scan.unreadable(format!("{path} is in UTF-16, which no pattern matches; log in UTF-8"));
         }
         record.mark = cursor.mark();
+        record.endings = match entry.role {
+            Role::Live => Endings::of(cursor.tail()),
+            Role::Rotated | Role::Renamed => Endings::default(),
+        };
         record.is_finished = is_last && consumed == chunk.len();
         record.lag_bytes = match is_last {
             true => 0,

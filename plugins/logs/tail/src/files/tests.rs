@@ -17,7 +17,7 @@ use super::{
     read::{MAX_LAG_BYTES, UNFINISHED_TIMEOUT_MS},
     *,
 };
-use crate::{MAX_LINE_BYTES, Matcher, compile};
+use crate::{MAX_LINE_BYTES, Matcher, compile, unix_millis};
 
 static MATCHER: LazyLock<Matcher> =
     LazyLock::new(|| Matcher { alert: compile("^ERROR.*x$").ok(), ..Matcher::default() });
@@ -66,6 +66,7 @@ impl Directory {
             allow_missing: false,
             look_back: 0,
             now: self.now,
+            ran_at: self.now - 1,
             is_after_outage: true,
         };
         let until = Instant::now() + Duration::from_secs(3_600);
@@ -242,6 +243,59 @@ fn truncation_without_a_copy_is_a_gap_and_its_leading_nuls_are_skipped() {
     assert_eq!((scan.matches, scan.skipped_bytes), (1, 0));
     assert!(scan.gap.unwrap().reason.contains("truncated or replaced"));
     assert_eq!(directory.run().gap, None);
+}
+
+fn numbered_errors(numbers: std::ops::Range<u32>) -> String {
+    numbers.map(|number| format!("ERROR {number} x\n")).collect::<Vec<_>>().concat()
+}
+
+#[test]
+fn only_the_new_lines_of_a_trimmed_log_count() {
+    for (first_retained, is_in_place) in [(100, true), (100, false), (9_997, true), (9_998, false)]
+    {
+        let mut directory = Directory::watching("a.log");
+        directory.append("a.log", numbered_errors(0..10_000));
+        assert_eq!(directory.run().matches, 10_000);
+        let name = if is_in_place { "a.log" } else { "temporary" };
+        fs::write(directory.path(name), numbered_errors(first_retained..10_003)).unwrap();
+        directory.rename(name, "a.log");
+        let scan = directory.run();
+        assert_eq!((scan.matches, scan.gap), (3, None), "from line {first_retained}");
+        assert_eq!(directory.run().lines, 0);
+    }
+}
+
+#[test]
+fn a_log_that_is_written_again_counts_although_it_ends_with_the_same_lines() {
+    let mut directory = Directory::watching("a.log");
+    for start in ["first run\nwith a note\n", "run 2\n"] {
+        fs::write(directory.path("a.log"), format!("{start}ERROR x\ncleanup\nend\n")).unwrap();
+        assert_eq!(directory.run().matches, 1, "{start}");
+    }
+}
+
+#[test]
+fn an_old_file_that_appears_is_read_from_its_end() {
+    for is_written_again in [false, true] {
+        let mut directory = Directory::watching("*.log");
+        directory.append("earlier", "ERROR old x\n");
+        let started = SystemTime::now() + Duration::from_secs(3_600);
+        directory.now = unix_millis(started);
+        directory.position.first_used_at = Some(directory.now);
+        if is_written_again {
+            // Only the time of its creation then shows its age, and some file systems do not record that.
+            if fs::metadata(directory.path("earlier")).unwrap().created().is_err() {
+                continue;
+            }
+            directory.open("earlier").set_modified(started).unwrap();
+        }
+        symlink(directory.path("earlier"), directory.path("b.log")).unwrap();
+        let scan = directory.run();
+        assert_eq!(scan.matches, 0);
+        assert!(scan.gap.is_some_and(|gap| !gap.is_loss && gap.reason.contains("an old file")));
+        directory.append("earlier", "ERROR new x\n");
+        assert_eq!(directory.run().matches, 1);
+    }
 }
 
 #[test]

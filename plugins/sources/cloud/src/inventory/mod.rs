@@ -15,7 +15,10 @@ use std::{
 };
 
 use kit::source::{Feed, FeedState, ResourceLookup};
-use model::{Resource, ResourceId, ResourceSpec};
+use model::{
+    Resource, ResourceId, ResourceSpec,
+    attempt::{Attempt, Cause, Phase},
+};
 use tokio::time::Instant;
 
 pub(crate) use self::{item::TrackedResource, listing_state::ListingState};
@@ -129,6 +132,19 @@ impl Inventory {
             (listing_state.is_polled, listing_state.error, listing_state.metrics_error) =
                 (false, None, None);
             (listing_state.meters, listing_state.round) = (Arc::default(), (0, 0.0, Duration::MAX));
+        }
+    }
+
+    /// Returns the attempt behind a failure of all listings, if the provider was not reached.
+    pub(crate) fn failed_attempt(&self) -> Option<Attempt> {
+        let accounts = self.accounts.iter().flatten();
+        let accounts = accounts.filter_map(|(_, how)| how.as_ref()?.as_ref().err());
+        let listings = self.listings.values().filter_map(|listing| listing.error.as_ref());
+        let listings = listings.map(|(error, _)| error);
+        match self.accounts_error.iter().chain(accounts).chain(listings).next() {
+            Some(first) => first.attempt,
+            // The listings have expired while their requests are still pending.
+            None => Some(Attempt::new(Phase::Waiting, Cause::TimedOut)),
         }
     }
 

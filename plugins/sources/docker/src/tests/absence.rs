@@ -1,7 +1,7 @@
 //! Containers and statistics that should be there, but are not.
 
 use model::{
-    HealthStatus::{Critical, Healthy, Maintenance, Warning},
+    HealthStatus::{Critical, Healthy, Warning},
     Resource, ShardTime,
     health::Input,
 };
@@ -43,9 +43,9 @@ fn a_container_that_is_down_or_gone_after_a_reboot_is_a_warning_until_it_runs() 
 }
 
 #[test]
-fn with_a_restart_policy_only_an_error_or_a_lost_process_is_a_problem() {
+fn a_container_that_its_restart_policy_has_not_started_is_a_problem() {
     for (code, error, expected) in
-        [(0, "", Maintenance), (255, "", Warning), (0, "no such network", Critical)]
+        [(0, "", Warning), (1, "", Warning), (255, "", Warning), (0, "no such network", Critical)]
     {
         let mut web = exited(code);
         web["HostConfig"] = json!({"RestartPolicy": {"Name": "unless-stopped"}});

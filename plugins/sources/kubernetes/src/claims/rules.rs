@@ -117,9 +117,12 @@ pub(super) fn full(
         let threshold = cluster_state.limits.percent(claim, rule).unwrap_or(default_threshold);
         let space = usage.map(VolumeUsage::percent_used).filter(|full| *full > threshold);
         let inodes = inodes.map(|inodes| inodes.percent_used).filter(|used| *used > threshold);
-        let space = space.map(|full| Fault::new(rule, format!("{full} % full")));
-        let inodes = inodes
-            .map(|used| Fault::new(&format!("{rule}/inodes"), format!("{used} % of inodes used")));
+        let fault = |code: &str, percent: u64, what: &str| {
+            Fault::new(code, format!("{percent} % {what}"))
+                .measuring(percent as f64, Some(threshold as f64))
+        };
+        let space = space.map(|full| fault(rule, full, "full"));
+        let inodes = inodes.map(|used| fault(&format!("{rule}/inodes"), used, "of inodes used"));
         [space, inodes].into_iter().flatten()
     };
     let filling = faults("filling", FILLING_PERCENT).map(|fault| fault.warning(hours(1)));

@@ -41,7 +41,7 @@ pub(super) fn all_nodes_unreachable(
 pub(super) fn unready(checks: &[Box<str>]) -> impl Iterator<Item = Fault> {
     checks.iter().take(MAX_LISTED_FAULTS).map(|check| {
         let reason = format!("the API server is not ready: readyz check {check} is failing");
-        let fault = Fault::new(&format!("readyz/{check}"), reason).warning(minutes(1));
+        let fault = Fault::new(&format!("readyz/{check}"), reason).about(check).warning(minutes(1));
         if check.starts_with("etcd") { fault.critical(minutes(5)) } else { fault }
     })
 }
@@ -85,7 +85,9 @@ pub(super) fn nodes(cluster_state: &ClusterState, now: WallTime) -> Vec<Fault> {
         let named = Fault::new(&format!("node/{}", name.short()), reason).lasting(fault.lasted);
         Some(named.warning(after).because(cluster_state.id(name)))
     };
-    let mut faults: Vec<Fault> = down.iter().take(MAX_LISTED_FAULTS).filter_map(fault).collect();
+    let listed = down.iter().take(MAX_LISTED_FAULTS);
+    let mut faults: Vec<Fault> =
+        listed.filter_map(|name| Some(fault(name)?.about(name.short()))).collect();
     if let Some(next) = down.iter().nth(MAX_LISTED_FAULTS).and_then(fault) {
         let reason = format!("{} more nodes are not ready", down.len() - MAX_LISTED_FAULTS);
         faults.push(Fault { name: "nodes".into(), reason, lasted: Millis(0), ..next });

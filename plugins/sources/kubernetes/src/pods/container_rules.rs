@@ -22,27 +22,27 @@ const KILL_EVENTS: [&str; 2] = ["Liveness probe failed", "Startup probe failed"]
 const READINESS_EVENTS: [&str; 2] = ["Readiness probe failed", "Startup probe failed"];
 
 /// An image cannot be pulled. The kubelet alternates between `ErrImagePull` and `ImagePullBackOff`.
-pub(super) fn image(pod: &Object<Pod>, now: WallTime) -> Option<Fault> {
-    let reason = pod.waiting(|wait| {
+pub(super) fn image(pod: &Object<Pod>, now: WallTime) -> impl Iterator<Item = Fault> {
+    let faults = pod.waiting("image", |wait| {
         let why =
             if wait.message.is_empty() { String::new() } else { format!(": {}", wait.message) };
         wait.is_for_image().then(|| format!("cannot pull image {}{why}", wait.image))
-    })?;
-    Some(Fault::new("image", reason).warning(minutes(5)).lasting(pod.unready(now)))
+    });
+    faults.into_iter().map(move |fault| fault.warning(minutes(5)).lasting(pod.unready(now)))
 }
 
 /// A container cannot be created, for example because a Secret is missing.
-pub(super) fn config(pod: &Object<Pod>, now: WallTime) -> Option<Fault> {
-    let reason = pod.waiting(|wait| {
+pub(super) fn config(pod: &Object<Pod>, now: WallTime) -> impl Iterator<Item = Fault> {
+    let faults = pod.waiting("config", |wait| {
         let why = if wait.message.is_empty() { &wait.reason } else { &wait.message };
         CONFIG_ERROR_REASONS.contains(&&*wait.reason).then(|| why.to_string())
-    })?;
-    Some(Fault::new("config", reason).warning(minutes(2)).lasting(pod.unready(now)))
+    });
+    faults.into_iter().map(move |fault| fault.warning(minutes(2)).lasting(pod.unready(now)))
 }
 
 /// A container was OOM-killed repeatedly.
-pub(super) fn memory(pod: &Object<Pod>, now: WallTime) -> Option<Fault> {
-    let reason = pod.describe_containers(|one| {
+pub(super) fn memory(pod: &Object<Pod>, now: WallTime) -> impl Iterator<Item = Fault> {
+    let faults = pod.container_faults("memory", |one| {
         let is_short = one.oom_fault_until().is_some_and(|until| now < until);
         let at = match one.limits.bytes.map(|bytes| bytes.saturating_add(1 << 19) >> 20) {
             Some(limit) if limit.is_multiple_of(1_024) => {
@@ -52,8 +52,8 @@ pub(super) fn memory(pod: &Object<Pod>, now: WallTime) -> Option<Fault> {
             None => String::new(),
         };
         is_short.then(|| format!("repeatedly OOMKilled{at}"))
-    })?;
-    Some(Fault::new("memory", reason).warning(Millis(0)))
+    });
+    faults.into_iter().map(|fault| fault.warning(Millis(0)))
 }
 
 /// A container is in a crash loop.
@@ -61,16 +61,15 @@ pub(super) fn crash(
     pod: &Object<Pod>,
     cluster_state: &ClusterState,
     now: WallTime,
-) -> Option<Fault> {
-    let reason = pod.describe_containers(|one| {
+) -> impl Iterator<Item = Fault> {
+    let faults = pod.container_faults("crash", |one| {
         let how = one.terminations.first().map_or("crashed".to_owned(), |end| end.text());
-        one.is_crash_looping(now)
-            .then(|| format!("CrashLoopBackOff: {how}, {}", restarts(one.restarts)))
-    })?;
-    Some(
-        Fault::new("crash", pod.with_event_message(cluster_state, reason, &KILL_EVENTS))
-            .warning(Millis(0)),
-    )
+        one.is_crash_looping(now).then(|| {
+            let reason = format!("CrashLoopBackOff: {how}, {}", restarts(one.restarts));
+            pod.with_event_message(cluster_state, reason, &KILL_EVENTS)
+        })
+    });
+    faults.into_iter().map(|fault| fault.warning(Millis(0)))
 }
 
 /// An init container has not completed.
@@ -127,24 +126,27 @@ impl Object<Pod> {
         elapsed_since(ready.map_or(self.created, |ready| ready.since()), now)
     }
 
-    /// Joins the messages for the pod's containers, prefixed by name if there are several.
-    fn describe_containers(
+    /// Returns a fault for each container with a message, which is prefixed by its name if there are several.
+    fn container_faults(
         &self,
+        code: &str,
         describe: impl Fn(&Container) -> Option<String>,
-    ) -> Option<String> {
-        let named = |one: &Container, text: String| match one.role {
-            Role::Init => format!("init container {}: {text}", one.name),
-            _ if self.containers.len() > 1 => format!("{}: {text}", one.name),
-            _ => text,
+    ) -> Vec<Fault> {
+        let fault = |one: &Container| {
+            let text = describe(one)?;
+            let reason = match one.role {
+                Role::Init => format!("init container {}: {text}", one.name),
+                _ if self.containers.len() > 1 => format!("{}: {text}", one.name),
+                _ => text,
+            };
+            Some(Fault::new(code, reason).about(&one.name))
         };
-        let message = self.containers.iter().filter_map(|one| Some(named(one, describe(one)?)));
-        let message: Vec<String> = message.collect();
-        (!message.is_empty()).then(|| message.join("; "))
+        self.containers.iter().filter_map(fault).collect()
     }
 
-    /// Like [`Self::describe_containers`], for waiting containers only.
-    fn waiting(&self, describe: impl Fn(&Wait) -> Option<String>) -> Option<String> {
-        self.describe_containers(|one| match &one.state {
+    /// Like [`Self::container_faults`], for waiting containers only.
+    fn waiting(&self, code: &str, describe: impl Fn(&Wait) -> Option<String>) -> Vec<Fault> {
+        self.container_faults(code, |one| match &one.state {
             State::Waiting(wait) => describe(wait),
             _ => None,
         })

@@ -203,14 +203,13 @@ fn faults(pod: &Object<Pod>, cluster_state: &ClusterState, now: WallTime) -> Vec
     if is_terminal {
         return rules::failed(pod).into_iter().collect();
     }
-    let found = [
-        rules::unscheduled(pod, now),
-        container_rules::image(pod, now),
-        container_rules::config(pod, now),
-        container_rules::memory(pod, now),
-        container_rules::crash(pod, cluster_state, now),
-    ];
-    let found: Vec<Fault> = found.into_iter().flatten().collect();
+    let found: Vec<Fault> = rules::unscheduled(pod, now)
+        .into_iter()
+        .chain(container_rules::image(pod, now))
+        .chain(container_rules::config(pod, now))
+        .chain(container_rules::memory(pod, now))
+        .chain(container_rules::crash(pod, cluster_state, now))
+        .collect();
     // The mirror pod of a static pod may stay Pending although it is running.
     let is_mirror = pod.annotations.contains_key("kubernetes.io/config.mirror");
     let is_to_start = pod.node.is_some() && !(is_mirror && pod.phase == Phase::Pending);

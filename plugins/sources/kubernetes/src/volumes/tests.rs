@@ -125,7 +125,10 @@ async fn volume_usage_comes_from_the_kubelet() {
     mock_cluster.until("seen", |cluster| claim(cluster, "data").is_some()).await;
     let [data, raw] =
         ["data", "raw"].map(|name| claim(&mock_cluster.cluster, name).unwrap().sighting);
-    assert_eq!(data.faults, [Fault::new("filling", "91 % full").warning(hours(1))]);
+    assert_eq!(
+        data.faults,
+        [Fault::new("filling", "91 % full").measuring(91.0, Some(85.0)).warning(hours(1))]
+    );
     let metrics: Vec<_> = data.metrics.iter().collect();
     let (used, total) = (("disk_used_bytes", 9.1e9), ("disk_total_bytes", 1e10));
     assert_eq!(metrics, [("disk_usage_percent", 91.0), total, used]);

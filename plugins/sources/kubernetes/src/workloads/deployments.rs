@@ -258,18 +258,22 @@ mod tests {
     #[test]
     fn too_few_replicas_are_a_warning_after_a_while() {
         let unavailable = ("Available", "False", "MinimumReplicasUnavailable", minutes(4));
-        let expected =
-            Fault::new("few", "2 of 5 available").warning(minutes(10)).lasting(minutes(4));
+        let expected = Fault::new("few", "2 of 5 available")
+            .measuring(2.0, Some(5.0))
+            .warning(minutes(10))
+            .lasting(minutes(4));
         assert_eq!(faults::<Deployment>(&deployment((2, 5), &[unavailable, DONE])), [expected]);
     }
 
     #[test]
     fn no_available_replica_is_critical_with_its_own_timer() {
         let unavailable = ("Available", "False", "MinimumReplicasUnavailable", minutes(4));
-        let none =
-            |desired| Fault::new("none", format!("0 of {desired} available")).critical(minutes(2));
-        let few =
-            |desired| Fault::new("few", format!("0 of {desired} available")).warning(minutes(10));
+        let fault = |code, desired: i32| {
+            Fault::new(code, format!("0 of {desired} available"))
+                .measuring(0.0, Some(desired.into()))
+        };
+        let none = |desired| fault("none", desired).critical(minutes(2));
+        let few = |desired| fault("few", desired).warning(minutes(10));
         let several = faults::<Deployment>(&deployment((0, 5), &[unavailable, DONE]));
         assert_eq!(several, [none(5), few(5).lasting(minutes(4))]);
         let single = faults::<Deployment>(&deployment((0, 1), &[unavailable, DONE]));

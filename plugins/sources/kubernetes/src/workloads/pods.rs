@@ -17,8 +17,9 @@ use crate::{ClusterState, Kind, Name, Object, pods::Pod};
 /// The aggregated faults of a workload's pods.
 #[derive(Default)]
 pub(super) struct PodFaults {
-    /// By fault name: the first occurrence and the number of affected pods.
-    shared: BTreeMap<Box<str>, (Fault, usize)>,
+    /// By fault name and container: the first occurrence and the number of affected pods. The pod is no part of the
+    /// identity, because its replacement has the same fault.
+    shared: BTreeMap<(Box<str>, Option<String>), (Fault, usize)>,
     /// The first unreachable node that has pods of the workload.
     unreachable_node: Option<ResourceId>,
     pods: usize,
@@ -46,7 +47,8 @@ impl PodFaults {
             self.unreachable_node.get_or_insert(cause.resource);
             return;
         }
-        let (first, count) = self.shared.entry(fault.name.clone()).or_insert((fault.clone(), 0));
+        let identity = (fault.name.clone(), fault.subject().map(str::to_owned));
+        let (first, count) = self.shared.entry(identity).or_insert((fault.clone(), 0));
         first.lasted = first.lasted.max(fault.lasted);
         *count += 1;
     }

@@ -36,19 +36,20 @@ impl Replicas {
 
     /// There are fewer replicas than desired; `reason` adds the reason, if known.
     pub(super) fn few(self, reason: Option<&str>) -> Option<Fault> {
-        let fault = || Fault::new("few", self.reason(reason)).warning(minutes(10));
+        let fault = || self.fault("few", reason).warning(minutes(10));
         (self.serving() < self.desired).then(fault)
     }
 
     /// There are no replicas. This has its own timer: with the timer of `few`, a brief gap could count as an outage at
     /// once.
     pub(super) fn none(self, reason: Option<&str>, grace_period: Millis) -> Option<Fault> {
-        let fault = || Fault::new("none", self.reason(reason)).critical(grace_period);
+        let fault = || self.fault("none", reason).critical(grace_period);
         (self.serving() <= 0 && self.desired > 0).then(fault)
     }
 
-    fn reason(self, reason: Option<&str>) -> String {
-        reason.map_or(self.to_string(), |reason| format!("{self}: {reason}"))
+    fn fault(self, code: &str, reason: Option<&str>) -> Fault {
+        let text = reason.map_or(self.to_string(), |reason| format!("{self}: {reason}"));
+        Fault::new(code, text).measuring(self.serving().into(), Some(self.desired.into()))
     }
 
     pub(super) fn metrics(self) -> Metrics {

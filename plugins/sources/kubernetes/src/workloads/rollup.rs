@@ -96,8 +96,12 @@ impl FaultOwner<'_> {
     /// name.
     fn inherit(&self, fault: Fault, cluster_state: &ClusterState) -> Fault {
         let name = format!("{} {}", self.uid, fault.name).into();
-        let reason = format!("{} {}: {}", self.name.prefix(), self.name.short(), fault.reason);
-        Fault { name, reason, ..fault }.because(cluster_state.id(self.name))
+        let workload = format!("{} {}", self.name.prefix(), self.name.short());
+        let reason = format!("{workload}: {}", fault.reason);
+        let part = fault.subject().map(|part| format!("/{part}")).unwrap_or_default();
+        Fault { name, reason, ..fault }
+            .about(&(workload + &part))
+            .because(cluster_state.id(self.name))
     }
 }
 
@@ -142,17 +146,18 @@ mod tests {
             "deployment shop: 1 of 3 available",
             "deployment:prod:web:shop",
         );
+        let short = short.about("deployment shop").measuring(1.0, Some(3.0)).warning(minutes(10));
         let gave_up = follows("uid-job failed", "job migrate: gave up", "job:prod:web:migrate");
         let gave_up = gave_up.warning(minutes(0)).lasting(minutes(5));
         assert_eq!(
             look(&cluster_state),
-            ("2 workloads".to_owned(), vec![short.warning(minutes(10)), gave_up])
+            ("2 workloads".to_owned(), vec![short, gave_up.about("job migrate")])
         );
     }
 
     #[test]
     fn namespace_retains_only_the_worst_faults() {
-        let few = (0..30).map(|n| deployment("web", &format!("few-{n}"), 1));
+        let few = (0..2 * MAX_FAULTS).map(|n| deployment("web", &format!("few-{n}"), 1));
         let cluster_state = few.fold(web(), |world, manifest| world.with::<Deployment>(&manifest));
         let (_, faults) = look(&cluster_state.with::<Deployment>(&deployment("web", "none", 0)));
         assert_eq!(faults.len(), MAX_FAULTS);

@@ -194,10 +194,13 @@ mod tests {
 
     #[test]
     fn too_few_replicas_are_a_warning_and_none_an_outage() {
-        let few = |reason: &str| Fault::new("few", reason).warning(minutes(10));
-        assert_eq!(faults::<StatefulSet>(&set(hours(9), (2, 3))), [few("2 of 3 ready")]);
-        let none = Fault::new("none", "0 of 3 ready").critical(minutes(2));
-        assert_eq!(faults::<StatefulSet>(&set(hours(9), (0, 3))), [none, few("0 of 3 ready")]);
+        let fault = |code, ready: f64| {
+            Fault::new(code, format!("{ready} of 3 ready")).measuring(ready, Some(3.0))
+        };
+        let few = |ready| fault("few", ready).warning(minutes(10));
+        assert_eq!(faults::<StatefulSet>(&set(hours(9), (2, 3))), [few(2.0)]);
+        let none = fault("none", 0.0).critical(minutes(2));
+        assert_eq!(faults::<StatefulSet>(&set(hours(9), (0, 3))), [none, few(0.0)]);
         let (well, _) = evaluated::<StatefulSet>(&set(hours(9), (3, 3)));
         assert_eq!((&*well.note, &*well.faults), ("3 of 3 ready", &[][..]));
         assert_eq!(faults::<StatefulSet>(&set(hours(9), (0, 0))), []);

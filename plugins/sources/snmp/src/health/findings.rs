@@ -42,6 +42,18 @@ pub(crate) struct Findings {
     /// The things that cannot be monitored, each as "WHAT: WHY".
     pub(crate) not_monitored: BTreeSet<String>,
     pub(super) listed: Vec<Listed>,
+    /// The subjects that the device lists without a usable value.
+    pub(super) unknown: BTreeSet<String>,
+}
+
+/// The names of a temperature sensor.
+#[derive(Clone, Copy)]
+pub(super) struct Thermometer<'a> {
+    /// The name of its fault.
+    pub(super) code: &'a str,
+    pub(super) subject: &'a str,
+    /// Its name in a reason.
+    pub(super) place: &'a str,
 }
 
 impl Findings {
@@ -81,16 +93,6 @@ impl Findings {
         self
     }
 
-    pub(super) fn fault(
-        &mut self,
-        name: &str,
-        reason: String,
-        after: Millis,
-        status: HealthStatus,
-    ) {
-        self.faults.push(Fault::new(name, reason).then(after, status));
-    }
-
     /// Appends a sample, if the row is current and has the value.
     pub(super) fn sample(
         &mut self,
@@ -122,12 +124,8 @@ impl Findings {
         self.metrics.cpu_usage_percent = is_current.then_some(rounded(percent));
         let (limit, hold) = HIGH_CPU;
         if percent >= limit {
-            self.fault(
-                "cpu",
-                format!("CPU usage is {limit} % or more"),
-                hold,
-                HealthStatus::Warning,
-            );
+            let fault = Fault::new("cpu", format!("CPU usage is {limit} % or more")).warning(hold);
+            self.faults.push(fault.measuring(rounded(percent), Some(limit)));
         }
     }
 
@@ -136,7 +134,9 @@ impl Findings {
         self.listed.push(Listed::named("memory usage".to_owned()));
         self.metrics.memory_usage_percent = is_current.then_some(rounded(percent));
         if let Some((limit, status)) = exceeded(percent, HIGH_MEMORY) {
-            self.fault(MEMORY, format!("memory usage is {limit} % or more"), MEMORY_HOLD, status);
+            let fault = Fault::new(MEMORY, format!("memory usage is {limit} % or more"));
+            self.faults
+                .push(fault.then(MEMORY_HOLD, status).measuring(rounded(percent), Some(limit)));
         }
     }
 
@@ -144,7 +144,7 @@ impl Findings {
     pub(super) fn temperature(
         &mut self,
         row: Row<'_>,
-        (fault, place): (&str, &str),
+        Thermometer { code, subject, place }: Thermometer<'_>,
         celsius: f64,
         limits: impl IntoIterator<Item = (f64, HealthStatus)>,
     ) -> bool {
@@ -157,7 +157,8 @@ impl Findings {
         let worst = exceeded.max_by_key(|(_, status)| *status == HealthStatus::Critical);
         if let Some((limit, status)) = worst {
             let reason = format!("temperature of {place} is above its limit of {limit} °C");
-            self.fault(fault, reason, AT_ONCE, status);
+            let fault = Fault::new(code, reason).about(subject).then(AT_ONCE, status);
+            self.faults.push(fault.measuring(celsius, Some(limit)));
         }
         true
     }

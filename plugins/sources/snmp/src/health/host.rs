@@ -4,7 +4,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use model::HealthStatus;
+use model::observation::Fault;
 use tokio::time::Instant;
 
 use super::{
@@ -297,6 +297,7 @@ impl Disk<'_> {
         }
         let Some((percent, row)) = self.usage() else {
             findings.add_not_monitored(&subject, "its size or usage has overflowed or is missing");
+            findings.unknown.insert(subject);
             return;
         };
         findings.highest(row, DISK_USAGE, rounded(percent));
@@ -304,15 +305,18 @@ impl Disk<'_> {
         if self.is_flash {
             return;
         }
-        let fault = format!("disk:{}", dotted(self.row.index));
+        let fault = |reason: String| {
+            Fault::new(&format!("disk:{}", dotted(self.row.index)), reason).about(&subject)
+        };
         let is_flagged = |ucd: Row<'_>| {
             ucd.code(DISK_ERROR) == Some(1) && ucd.code(DISK_MINIMUM) != Some(SAMPLE_MINIMUM)
         };
         if let Some((limit, status)) = exceeded(percent, FULL_DISK) {
-            findings.fault(&fault, format!("{subject} is {limit} % full or more"), AT_ONCE, status);
+            let full = fault(format!("{subject} is {limit} % full or more")).then(AT_ONCE, status);
+            findings.faults.push(full.measuring(rounded(percent), Some(limit)));
         } else if self.ucd.is_some_and(is_flagged) {
             let reason = format!("{subject} has less free space than the device's own limit");
-            findings.fault(&fault, reason, AT_ONCE, HealthStatus::Warning);
+            findings.faults.push(fault(reason).warning(AT_ONCE).measuring(rounded(percent), None));
         }
     }
 }

@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use model::{HealthStatus, Millis};
+use model::{HealthStatus, Millis, observation::Fault};
 use tokio::time::Instant;
 
 use super::{
@@ -196,7 +196,8 @@ impl Protocol {
 
     fn fault(&self, key: &str, what: &str, status: HealthStatus, findings: &mut Findings) {
         let reason = format!("{} {key} {what}", self.noun);
-        findings.fault(&format!("{}{key}", self.name), reason, HOLD, status);
+        let fault = Fault::new(&format!("{}{key}", self.name), reason);
+        findings.faults.push(fault.about(key).then(HOLD, status));
     }
 }
 

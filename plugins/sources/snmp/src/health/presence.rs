@@ -74,6 +74,16 @@ impl Presence {
         self.expected.values().any(|part| part.misses > 0)
     }
 
+    /// Returns true if a part is expected, whether or not the last poll had it.
+    pub(super) fn is_expected(&self, name: &str) -> bool {
+        self.expected.contains_key(shortened(name))
+    }
+
+    /// Returns true if the last poll did not have this expected part.
+    pub(super) fn is_missing(&self, name: &str) -> bool {
+        self.expected.get(shortened(name)).is_some_and(|part| part.misses > 0)
+    }
+
     /// Takes the parts of one poll.
     pub(super) fn update(&mut self, listed: Vec<Listed>, now: Instant) {
         let listed = by_unique_name(listed);
@@ -104,15 +114,19 @@ impl Presence {
     pub(super) fn faults(&self) -> impl Iterator<Item = Fault> {
         self.expected.iter().filter(|(_, part)| part.misses >= MIN_MISSES).map(|(name, _)| {
             let reason = format!("{name} is no longer reported");
-            Fault::new(&format!("{FAULT_PREFIX}{name}"), reason).warning(AT_ONCE)
+            Fault::new(&format!("{FAULT_PREFIX}{name}"), reason).about(name).warning(AT_ONCE)
         })
     }
+}
+
+fn shortened(name: &str) -> &str {
+    &name[..name.floor_char_boundary(MAX_NAME)]
 }
 
 /// Numbers the parts that share a name. Several columns of one row are one part.
 fn by_unique_name(mut listed: Vec<Listed>) -> BTreeMap<String, Listed> {
     for part in &mut listed {
-        part.name.truncate(part.name.floor_char_boundary(MAX_NAME));
+        part.name.truncate(shortened(&part.name).len());
     }
     listed.sort_by(|a, b| (&a.name, &a.index).cmp(&(&b.name, &b.index)));
     listed.dedup_by(|a, b| a.name == b.name && a.index == b.index);

@@ -5,11 +5,11 @@ use std::{
     sync::Arc,
 };
 
-use model::{HealthStatus, Millis};
+use model::{HealthStatus, Millis, observation::Fault};
 use tokio::time::Instant;
 
 use super::{
-    findings::{AT_ONCE, Findings, percent, scaled},
+    findings::{AT_ONCE, Findings, Thermometer, percent, scaled},
     parts::Parts,
     presence::Listed,
     table::{Row, Table, dotted},
@@ -208,7 +208,7 @@ impl Cell<'_> {
                 self.usage().map(|usage| self.value().unwrap_or(usage))
             }
             Section::Temperature => self.value().filter(|value| self.temperature(*value, findings)),
-            Section::Metrics => self.value().inspect(|value| self.metric(*value, findings)),
+            Section::Metrics => self.value().filter(|value| self.metric(*value, findings)),
             Section::States => self.value().filter(|_| !self.reading.bits),
         };
         let (index, label) = (self.index(), self.label().unwrap_or_default());
@@ -251,11 +251,19 @@ impl Cell<'_> {
         }
         let place = self.label().unwrap_or_else(|| self.subject());
         let limits = limit.map(|limit| (limit, HealthStatus::Warning));
-        findings.temperature(self.row, (&self.fault_name(), &place), celsius, limits)
+        let names =
+            Thermometer { code: &self.fault_name(), subject: &self.subject(), place: &place };
+        findings.temperature(self.row, names, celsius, limits)
     }
 
-    fn metric(&self, value: f64, findings: &mut Findings) {
+    /// Returns false if the value is no measurement.
+    fn metric(&self, value: f64, findings: &mut Findings) -> bool {
         let reading = self.reading;
+        if reading.min.is_some_and(|min| value < min) || reading.max.is_some_and(|max| value > max)
+        {
+            findings.unknown.insert(self.subject());
+            return false;
+        }
         if let Some(metric) = &reading.metric {
             findings.highest(self.row, metric, value);
         }
@@ -265,8 +273,9 @@ impl Cell<'_> {
         let warning = above(reading.warning_above).or_else(|| below(reading.warning_below));
         if let Some(((side, limit), status)) = worst(warning, critical) {
             let reason = format!("{} is {side} {limit}", self.subject());
-            self.fault(reason, status, findings);
+            findings.faults.push(self.fault(reason, status).measuring(value, Some(limit)));
         }
+        true
     }
 
     /// Returns the row's value, or the numbers of its bits that are set.
@@ -298,14 +307,14 @@ impl Cell<'_> {
             None => warning.or_else(|| unlisted.map(|state| format!("state {state}"))),
         };
         if let Some((meaning, status)) = worst(warning, critical) {
-            self.fault(format!("{}: {meaning}", self.subject()), status, findings);
+            findings.faults.push(self.fault(format!("{}: {meaning}", self.subject()), status));
         }
     }
 
-    fn fault(&self, reason: String, status: HealthStatus, findings: &mut Findings) {
+    fn fault(&self, reason: String, status: HealthStatus) -> Fault {
         let is_test = self.reading.self_test.as_ref().is_some_and(|test| self.row.matches(test));
         let hold = if is_test { SELF_TEST_HOLD } else { AT_ONCE };
-        findings.fault(&self.fault_name(), reason, hold, status);
+        Fault::new(&self.fault_name(), reason).about(self.subject()).then(hold, status)
     }
 
     /// Returns the row's index; empty for a scalar.

@@ -4,11 +4,11 @@
 
 use std::sync::Arc;
 
-use model::HealthStatus;
+use model::{HealthStatus, observation::Fault};
 use tokio::time::Instant;
 
 use super::{
-    findings::{AT_ONCE, Findings, scaled},
+    findings::{AT_ONCE, Findings, Thermometer, scaled},
     limits::{self, Limit, Location, PortNames},
     parts::Parts,
     presence::Listed,
@@ -147,7 +147,9 @@ impl Sensors {
         if row.code(STATUS) == Some(BROKEN) {
             if row.code(TYPE) == Some(RPM) || has_worked {
                 let reason = format!("{place} is not operational");
-                findings.fault(fault, reason, AT_ONCE, HealthStatus::Warning);
+                findings
+                    .faults
+                    .push(Fault::new(fault, reason).about(subject(row)).warning(AT_ONCE));
             }
         } else if let (true, Some(CELSIUS), Some(raw)) =
             (is_ok(row), row.code(TYPE), row.number(VALUE))
@@ -157,7 +159,8 @@ impl Sensors {
             }
             let upper = self.limits(row).filter(|limit| limit.is_upper);
             let limits = upper.map(|limit| (in_units(row, limit.value), limit.status));
-            findings.temperature(row, (fault, &place), in_units(row, raw), limits);
+            let names = Thermometer { code: fault, subject: &subject(row), place: &place };
+            findings.temperature(row, names, in_units(row, raw), limits);
         }
     }
 
@@ -217,12 +220,10 @@ impl Sensors {
             None if kind == RPM && is_zero => "shows that its fan has stopped".to_owned(),
             None => return,
         };
-        findings.fault(
-            &fault,
-            format!("{} {problem}", subject(row)),
-            AT_ONCE,
-            HealthStatus::Warning,
-        );
+        let subject = subject(row);
+        let found = Fault::new(&fault, format!("{subject} {problem}")).about(&subject);
+        let limit = limits::passed(raw, &limits).map(|limit| in_units(row, limit.value));
+        findings.faults.push(found.warning(AT_ONCE).measuring(in_units(row, raw), limit));
     }
 
     fn limits<'a>(&'a self, sensor: Row<'a>) -> impl Iterator<Item = Limit> {

@@ -104,7 +104,12 @@ impl Port {
         if self.role != Role::Transient {
             faults.extend(errors(&self.rates).into_iter().flatten().chain(load(&self.rates)));
         }
-        let metrics = if self.is_measuring { Metrics::default() } else { metrics(&self.rates) };
+        let mut metrics = if self.is_measuring { Metrics::default() } else { metrics(&self.rates) };
+        let is_idle = matches!(
+            self.status,
+            Status::Down | Status::Shut | Status::NotPresent | Status::Missing
+        );
+        metrics.facts_mut().is_used = Some(!is_idle);
         let mut note = self.note();
         if self.is_partial {
             note.push_str("; some columns of its table cannot be read, as the log shows");

@@ -168,6 +168,8 @@ const METRIC: &[Key] = &[
     Key::new("metric", IDENTIFIER, "Name of a metric of the device, set to the highest row."),
     PART,
     SELF_TEST,
+    Key::new("min", NUMBER, "A lower value means that the device does not know it."),
+    Key::new("max", NUMBER, "A higher value means that the device does not know it."),
     Key::new("warning_above", NUMBER, "A higher value is WARNING."),
     Key::new("critical_above", NUMBER, "A higher value is CRITICAL."),
     Key::new("warning_below", NUMBER, "A lower value is WARNING."),

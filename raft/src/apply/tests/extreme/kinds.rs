@@ -3,7 +3,7 @@
 use crate::command::Command;
 
 /// Number of command kinds. Add new ones to [`super::Any::command`] too.
-pub(super) const KINDS: u8 = 47;
+pub(super) const KINDS: u8 = 48;
 
 pub(super) fn kind(command: &Command) -> u8 {
     match command {
@@ -54,5 +54,6 @@ pub(super) fn kind(command: &Command) -> u8 {
         Command::RecordAttempt(_) => 44,
         Command::ExpireAudit { .. } => 45,
         Command::ReportChange(..) => 46,
+        Command::DismissFault(_) => 47,
     }
 }

@@ -57,6 +57,7 @@ fn resource(id: &str, sketch: &Sketch) -> Arc<Resource> {
             missed: None,
             diagnosis: None,
             job: None,
+            faults: None,
         },
         spec: Arc::new(spec),
     })

@@ -76,7 +76,7 @@ fn each_guard_rejects_an_alert_once_with_its_reason() {
         (|world| world.target(0).is_flapping = true, "flapping"),
         (
             |world| {
-                world.alerts.values_mut().for_each(|one| one.muted = Some("silenced".to_owned()));
+                world.alerts.values_mut().for_each(|one| one.muted = Some("silenced".into()));
             },
             "silenced",
         ),

@@ -72,7 +72,12 @@ fn a_missing_notification_has_a_reason_and_a_time() {
         sim.set("db", Critical);
         assert!(sim.lines(11).is_empty());
         assert_eq!(
-            sim.dispatcher.delays(&[1].into(), &sim.settings.dispatch, sim.now.wall)[&1],
+            sim.dispatcher.delays(
+                &[1].into(),
+                &sim.settings.dispatch,
+                alerts::Reader::UNRESTRICTED,
+                sim.now.wall
+            )[&1],
             expected
         );
         assert_eq!(sim.settings.why_no_one_is_notified().is_some(), route["receiver"] == "null");

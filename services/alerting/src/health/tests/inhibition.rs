@@ -115,7 +115,8 @@ fn the_source_of_profiles_pages_only_if_the_external_store_does_not() {
     Arc::make_mut(&mut Arc::make_mut(&mut source).spec).id = ResourceId::of_source("profiles");
     sim.rows.insert(source.id().clone(), source);
 
-    let mut store = sim.settings.self_alert(crate::STORE_ALERT, "warning", &[], String::new());
+    let mut store =
+        sim.settings.self_alert(alerts::OwnProblem::ExternalHistoryFailing, &[], String::new());
     store.pending_for = Millis::from_secs(60);
     sim.dispatcher.raise(Dispatcher::SELF_ALERTS, vec![store], Millis(0), sim.now);
     assert!(!sim.lines(600).concat().contains("source:profiles"));

@@ -155,3 +155,22 @@ fn a_confined_silence_does_not_match_another_teams_alerts() {
     let matches = |team: &str| silence.compile().unwrap().matches(&labels([("team", team)]));
     assert!(matches("shop") && !matches("bank"));
 }
+
+#[test]
+fn explanations_for_a_team_quote_no_silence_that_reaches_beyond_its_scope() {
+    let mut sim = Simulation::new(json!({"receivers": [scoped("shop")]}));
+    sim.silence("web", 600);
+    fail(&mut sim, "web", "shop");
+    sim.run(60);
+
+    let scope = shop();
+    let team = alerts::Reader::new(&scope, &|_| None);
+    let config = &sim.settings.dispatch;
+    let delay =
+        |reader| sim.dispatcher.delays(&[1].into(), config, reader, sim.now.wall).remove(&1);
+    assert!(delay(alerts::Reader::UNRESTRICTED).unwrap().starts_with("silenced by "));
+    assert!(delay(team).unwrap().ends_with("by a silence outside your scope"));
+    let reasons = &sim.dispatcher.explain_within(team, "1", config, sim.now.wall)[0].reasons;
+    assert!(reasons[0].ends_with("by a silence outside your scope"), "{reasons:?}");
+    assert_eq!(reasons[1], "a route sends it to the receiver shop");
+}

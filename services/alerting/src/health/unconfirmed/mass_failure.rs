@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use alerts::{Alert, Dispatcher, Level, UNCONFIRMED_BY};
+use alerts::{Alert, Dispatcher, Level, OwnProblem, UNCONFIRMED_BY};
 use model::{HealthStatus, Millis, Resource, ResourceId};
 
 use super::{Finding, LocalCheck, Situation, Unconfirmed};
@@ -42,8 +42,7 @@ impl Unconfirmed {
         };
         let summary = format!("most checks fail at once ({} of {total}); {advice}", members.len());
         let desired = situation.settings.self_alert(
-            "BellwetherMostChecksFailing",
-            "critical",
+            OwnProblem::MostChecksFailing,
             &[("node", situation.node_name)],
             summary,
         );

@@ -110,7 +110,7 @@ impl Outbound for DiscoveryRequest {
 
     async fn send(&self, _: &Shared) -> Result<Vec<LabelPairs>, Failure> {
         let mut targets = Vec::new();
-        self.discovery.refresh(&mut targets).await.map_err(Failure::Unreachable)?;
+        self.discovery.refresh(&mut targets).await.map_err(Failure::unreachable)?;
         Ok(targets.into_iter().map(LabelPairs).collect())
     }
 }

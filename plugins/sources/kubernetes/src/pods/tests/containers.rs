@@ -54,7 +54,7 @@ fn names(manifest: &Value) -> Vec<Box<str>> {
 #[test]
 fn image_pull_error_is_one_fault_across_back_offs() {
     let why = "rpc error: code = NotFound desc = failed to pull and unpack image \"docker.io/library/shop:1\": failed to resolve reference \"docker.io/library/shop:1\": docker.io/library/shop:1: not found";
-    let fault = Fault::new("image", "cannot pull image shop:1: not found");
+    let fault = Fault::new("image", "cannot pull image shop:1: not found").about("main");
     let fault = fault.warning(minutes(5)).lasting(minutes(7));
     let manifest = |reason: &str, message: &str| {
         let phase = ("/status/phase", json!("Pending"));
@@ -85,7 +85,7 @@ fn missing_secret_is_reported_for_app_and_init_containers() {
     let conditions = ("/status/conditions", unready(minutes(1)));
     assert_eq!(
         found(&[(MAIN, missing.clone()), conditions.clone()]),
-        [fault("secret \"db\" not found")]
+        [fault("secret \"db\" not found").about("main")]
     );
     let mut first = missing;
     first["name"] = json!("migrate");
@@ -95,7 +95,23 @@ fn missing_secret_is_reported_for_app_and_init_containers() {
         (MAIN, waits("PodInitializing", "")),
         conditions,
     ]);
-    assert_eq!(found, [fault("init container migrate: secret \"db\" not found")]);
+    assert_eq!(found, [fault("init container migrate: secret \"db\" not found").about("migrate")]);
+}
+
+#[test]
+fn each_container_has_its_own_fault() {
+    let names = ["main", "log"];
+    let declared = names.map(|name| json!({"name": name, "image": "shop:1"}));
+    let statuses = names.map(|name| {
+        let mut status = waits("CreateContainerConfigError", "no secret");
+        status["name"] = json!(name);
+        status
+    });
+    let found = found(&[
+        ("/spec/containers", json!(declared)),
+        ("/status/containerStatuses", json!(statuses)),
+    ]);
+    assert_eq!(found.iter().map(Fault::subject).collect::<Vec<_>>(), names.map(Some));
 }
 
 #[test]
@@ -119,7 +135,7 @@ fn three_restarts_in_fifteen_minutes_are_a_crash_loop_until_recovery() {
         ));
         cluster_state = cluster_state.with::<Pod>(&restarted(count, &runs(at(from)), &last));
     }
-    let fault = |reason: &str| Fault::new("crash", reason).warning(Millis(0));
+    let fault = |reason: &str| Fault::new("crash", reason).about("main").warning(Millis(0));
     let (observation, recheck_after) = evaluated_at(&cluster_state, at(13));
     assert_eq!(
         observation.faults,
@@ -204,14 +220,15 @@ fn start_error_is_reported() {
     last["terminated"]["message"] = json!(message);
     let found = faults::<Pod>(&restarted(5, &backing_off(LOOPING), &last));
     let reason = "CrashLoopBackOff: exec: \"serve\": executable file not found in $PATH: unknown, 5 restarts";
-    assert_eq!(found, [Fault::new("crash", reason).warning(Millis(0))]);
+    assert_eq!(found, [Fault::new("crash", reason).about("main").warning(Millis(0))]);
 }
 
 #[test]
 fn second_oom_kill_is_a_fault() {
     let killed = |from, to| ended(137, "OOMKilled", at(from), at(to));
-    let fault =
-        Fault::new("memory", "repeatedly OOMKilled (memory limit 512Mi)").warning(Millis(0));
+    let fault = Fault::new("memory", "repeatedly OOMKilled (memory limit 512Mi)")
+        .about("main")
+        .warning(Millis(0));
     let first = restarted(1, &runs(at(5)), &killed(0, 5));
     assert_eq!(faults::<Pod>(&first), []);
     let second = restarted(2, &runs(at(45)), &killed(5, 45));

@@ -193,3 +193,39 @@ async fn memory_with_a_cache_of_unknown_size_is_not_monitored() {
         assert!(gaps(&findings).contains(&"memory: the device counts its cache as used"));
     }
 }
+
+#[tokio::test]
+async fn a_full_volume_that_goes_has_not_recovered() {
+    let mut fixture = Fixture::new(32473);
+    fixture.storage(1, 4, "/", (1, 100));
+    fixture.storage(2, 4, "/srv", (99, 100));
+    let full = fixture.poll().await.faults.remove(0);
+    assert_eq!((full.subject(), full.is_unmeasured()), (Some("disk /srv"), false));
+    fixture.device.remove(STORAGE);
+    fixture.storage(1, 4, "/", (1, 100));
+    assert_eq!(fixture.poll().await.faults, [full.unmeasured()]);
+    fixture.storage(2, 4, "/srv", (1, 100));
+    assert_eq!(fixture.poll().await.faults, []);
+}
+
+#[tokio::test]
+async fn a_faulty_part_that_is_renamed_has_the_same_fault() {
+    let mut fixture = Fixture::new(9);
+    fixture.row(SUPPLY, "1", "2=PS1 Normal,3=3");
+    let before = fixture.poll().await.faults.remove(0);
+    fixture.row(SUPPLY, "1", "2=PS1 Faulty,3=3");
+    let after = fixture.poll_after(60).await.faults.remove(0);
+    assert!(after.reason.contains("PS1 Faulty"), "{}", after.reason);
+    assert_eq!(after.subject(), before.subject());
+}
+
+#[tokio::test]
+async fn a_battery_value_that_the_device_does_not_know_is_absent() {
+    for (value, expected) in [(-1, None), (0, Some(0.0))] {
+        let mut fixture = Fixture::new(32473);
+        fixture.row("1.3.6.1.2.1.33.1.2", "0", &format!("1=2,3={value},4={value}"));
+        let metrics = fixture.poll().await.metrics;
+        assert_eq!(metrics.get("battery_charge_percent"), expected);
+        assert_eq!(metrics.get("battery_runtime_minutes"), expected);
+    }
+}

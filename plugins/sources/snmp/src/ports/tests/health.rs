@@ -145,3 +145,14 @@ async fn an_idle_port_does_not_change() {
     switch.poll_after(3_600).await;
     assert_eq!((switch.port("a"), before.is_measuring), (&before, false));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_port_without_a_link_is_reported_as_unused() {
+    let mut switch = Switch::with(&["up", "down", "shut"]);
+    switch.set(OPER, 2, 2);
+    switch.set(ADMIN, 3, 2);
+    switch.set(OPER, 3, 2);
+    switch.poll().await;
+    let used = ["up", "down", "shut"].map(|name| switch.metrics(name).facts().is_used);
+    assert_eq!(used, [Some(true), Some(false), Some(false)]);
+}

@@ -13,7 +13,7 @@ use tokio::{
 
 const TICK: Duration = Duration::from_millis(20);
 /// Normal timer lateness, which does not count as a stall.
-pub(crate) const TIMER_SLACK: Duration = Duration::from_millis(10);
+pub const TIMER_SLACK: Duration = Duration::from_millis(10);
 
 /// Total stall time. It is measured only while a [`StallTimer`] exists, so that an idle node sleeps. Clones share it.
 #[derive(Debug, Clone)]

@@ -1,0 +1,349 @@
+//! The faults of one resource from round to round: one for each condition of a rule and each subject.
+//!
+//! Invariant: a fault is dropped, which the shard takes for a recovery, only if its subject was measured or the shard
+//! does not have it open.
+
+use alerts::rules::render_template;
+use model::{
+    HealthStatus, Millis, ResourceId, Severity, WallTime,
+    fault::Ending,
+    observation::{Fault, Step},
+};
+
+use super::{
+    Context,
+    readings::{Breach, Evidence, OTHERS, Reading},
+    targets::{ScrapeState, Target, TargetKey, value},
+    tracked::{Finding, Tuning},
+};
+use crate::rule::{self, Condition, Rule};
+
+/// The code of the fault of a product that serves its own metrics, and refuses the connection.
+const REFUSED: &str = "refused";
+/// Outlasts a restart, and the termination of a pod that is still being discovered.
+const REFUSED_FOR: Millis = Millis::from_secs(60);
+/// With two conditions each, the subjects of three rules fit into the faults of a resource.
+const MAX_SUBJECTS: usize = 10;
+/// The time within which this node learns that a shard has opened a fault.
+const REPLICATION_DELAY: Millis = Millis::from_secs(10);
+/// The time for which a removal is reported, so that it reaches the shard despite an election.
+const REMOVAL_NOTICE: Millis = Millis::from_secs(180);
+
+/// A fault that is being reported.
+#[derive(Debug, Clone)]
+pub(super) struct Held {
+    pub(super) fault: Fault,
+    state: State,
+    /// The discovered target whose series has shown it.
+    target: Option<TargetKey>,
+    /// The last time at which the rule's `latest` has confirmed it.
+    confirmed_at: Option<WallTime>,
+}
+
+#[derive(Debug, Clone, Copy)]
+enum State {
+    Measured,
+    Unmeasured { since: WallTime },
+    Removed { at: WallTime },
+}
+
+impl Held {
+    fn new(fault: Fault) -> Self {
+        Self { fault, state: State::Measured, target: None, confirmed_at: None }
+    }
+
+    /// Continues a stored fault, unless it is of a kind that each round reports anew.
+    pub(super) fn inherited(fault: &Fault) -> Option<Self> {
+        let is_lasting = &*fault.name == REFUSED || rule::is_code(&fault.name);
+        (is_lasting && fault.ending().is_none()).then(|| Self::new(fault.clone()))
+    }
+
+    pub(super) fn subject(&self) -> &str {
+        self.fault.subject().unwrap_or_default()
+    }
+
+    pub(super) fn is_of(&self, rule: &Rule) -> bool {
+        !self.is_removed() && rule.conditions.iter().any(|one| one.fault == *self.fault.name)
+    }
+
+    /// True for the outage of a product that serves its own metrics.
+    pub(super) fn is_outage(&self) -> bool {
+        &*self.fault.name == REFUSED && !self.fault.steps.is_empty()
+    }
+
+    fn is(&self, code: &str, subject: &str) -> bool {
+        &*self.fault.name == code && self.subject() == subject
+    }
+
+    fn is_removed(&self) -> bool {
+        matches!(self.state, State::Removed { .. })
+    }
+
+    /// Without a step, it keeps its timer and has no effect.
+    fn unmeasured(&self, step: Option<Step>, now: WallTime) -> Self {
+        let mut fault = self.fault.clone().unmeasured();
+        fault.steps = step.into_iter().collect();
+        fault.because = None;
+        let state = State::Unmeasured { since: self.unmeasured_since().unwrap_or(now) };
+        Self { fault, state, ..self.clone() }
+    }
+
+    fn unmeasured_since(&self) -> Option<WallTime> {
+        match self.state {
+            State::Unmeasured { since } => Some(since),
+            State::Measured | State::Removed { .. } => None,
+        }
+    }
+}
+
+/// Derives the faults of one round from those of the previous one.
+pub(super) struct Review<'a> {
+    context: &'a Context<'a>,
+    resource: &'a ResourceId,
+    previous: &'a [Held],
+    faults: Vec<Held>,
+    /// The shortest `for` of the CRITICAL conditions that hold.
+    pub(super) critical_after: Option<Millis>,
+}
+
+impl<'a> Review<'a> {
+    pub(super) fn new(
+        context: &'a Context<'a>,
+        resource: &'a ResourceId,
+        previous: &'a [Held],
+    ) -> Self {
+        Self { context, resource, previous, faults: Vec::new(), critical_after: None }
+    }
+
+    /// Applies the result of a rule. `is_incomplete` is true if it may lack series because of the monitor.
+    pub(super) fn apply(
+        &mut self,
+        rule: &Rule,
+        reading: &Reading,
+        tuning: &Tuning,
+        is_incomplete: bool,
+    ) {
+        self.add_breaches(rule, reading, tuning);
+        for held in self.previous.iter().filter(|held| held.is_of(rule)) {
+            if self.faults.iter().any(|new| new.is(&held.fault.name, held.subject())) {
+                continue;
+            }
+            match reading.evidence(held.subject()) {
+                Evidence::Result => {}
+                Evidence::Ignored => self.remove(held),
+                Evidence::Input | Evidence::None if is_incomplete => {
+                    self.hold(held, step_of(rule, held));
+                }
+                Evidence::Input => {}
+                Evidence::None if self.has_lost_target(held) => self.remove(held),
+                Evidence::None if rule.is_empty_result_evidence() => {}
+                Evidence::None if has_left(rule, reading, held) => self.remove(held),
+                Evidence::None => self.hold_while_open(held, step_of(rule, held)),
+            }
+        }
+    }
+
+    /// Retains the faults of a rule that cannot run. The resource is UNKNOWN meanwhile, and `for` does not restart.
+    pub(super) fn suspend(&mut self, rule: &Rule) {
+        let now = self.context.inputs.at;
+        let own = self.previous.iter().filter(|held| held.is_of(rule));
+        self.faults.extend(own.map(|held| held.unmeasured(None, now)));
+    }
+
+    /// Applies the state of the target of a product that serves its own metrics. `None` if that is not known.
+    pub(super) fn apply_scrape(&mut self, title: &str, target: Option<&Target>) {
+        let step = Step { after: REFUSED_FOR, status: HealthStatus::Critical };
+        match target {
+            Some(target) if target.state == ScrapeState::Up => {}
+            Some(target) if target.is_refused => {
+                let address = TargetKey::of(&target.labels).instance;
+                let reason = format!(
+                    "{title} is down: {address} refuses connections. Check that it runs, and read its log"
+                );
+                self.faults.push(Held::new(Fault::new(REFUSED, reason).critical(step.after)));
+            }
+            _ => {
+                if let Some(held) = self.previous.iter().find(|held| held.is(REFUSED, "")) {
+                    self.hold_while_open(held, Some(step));
+                }
+            }
+        }
+        if self.faults.iter().any(Held::is_outage) {
+            self.note_critical(step.after);
+        }
+    }
+
+    /// Returns the faults. Those of other rules than `enabled` end as removed.
+    pub(super) fn finish(mut self, enabled: &[&Rule]) -> Vec<Held> {
+        let now = self.context.inputs.at;
+        for held in self.previous {
+            if let State::Removed { at } = held.state {
+                let is_back =
+                    self.faults.iter().any(|new| new.is(&held.fault.name, held.subject()));
+                if !is_back && now.since(at) < REMOVAL_NOTICE {
+                    self.faults.push(held.clone());
+                }
+            } else if rule::is_code(&held.fault.name)
+                && !enabled.iter().any(|rule| held.is_of(rule))
+            {
+                self.remove(held);
+            }
+        }
+        self.faults
+    }
+
+    fn add_breaches(&mut self, rule: &Rule, reading: &Reading, tuning: &Tuning) {
+        let previous = self.previous;
+        let is_held =
+            |subject: &str| previous.iter().any(|one| one.is_of(rule) && one.subject() == subject);
+        let (mut listed, mut others): (Vec<_>, Vec<_>) =
+            reading.breaches.iter().partition(|(subject, _)| is_held(subject));
+        others.sort_by(|(_, one), (_, other)| one.order(other));
+        // A subject that left the others would restart its `for`, and could end their alert meanwhile.
+        if !is_held(OTHERS) {
+            let taken = listed.len() + reading.lost_subjects();
+            let free = MAX_SUBJECTS.saturating_sub(taken).min(others.len());
+            listed.extend(others.drain(..free));
+        }
+        for (subject, breach) in listed {
+            self.add_breach(rule, subject, breach, 0, tuning);
+        }
+        if let Some((_, worst)) = others.first() {
+            self.add_breach(rule, OTHERS, worst, others.len() - 1, tuning);
+        }
+    }
+
+    /// `more` is the number of further subjects that it stands for.
+    fn add_breach(
+        &mut self,
+        rule: &Rule,
+        subject: &str,
+        breach: &Breach,
+        more: usize,
+        tuning: &Tuning,
+    ) {
+        let now = self.context.inputs.at;
+        let reason = reason(rule, breach, more, now);
+        let key = TargetKey::of(&breach.worst.labels);
+        let is_discovered = self.context.targets.all.get(&key).is_some_and(|one| one.job.is_some());
+        let target = is_discovered.then_some(key);
+        // A CRITICAL value also counts towards WARNING, so that an improvement does not pass through HEALTHY.
+        for (index, condition) in rule.conditions.iter().enumerate().skip(breach.condition) {
+            let mut fault = new_fault(&condition.fault, subject, &reason);
+            if let Some(limit) = condition.threshold(&tuning.limits) {
+                fault = fault.measuring(value(&breach.worst), Some(limit));
+            }
+            let confirmed_at = if breach.latest_condition.is_some_and(|latest| latest <= index) {
+                Some(now)
+            } else {
+                let held = self.previous.iter().find(|held| held.is(&condition.fault, subject));
+                held.and_then(|held| held.confirmed_at)
+            };
+            // A window still shows a blip that has ended. The timer runs on, so the next one opens the fault at once.
+            let is_current = rule.latest.is_none()
+                || confirmed_at.is_some_and(|at| now.since(at) < REPLICATION_DELAY);
+            if is_current && !self.is_explained(rule, condition) || self.is_open(&fault) {
+                fault.steps.push(step(rule, condition));
+                if condition.status == HealthStatus::Critical {
+                    self.note_critical(rule.pending_for);
+                }
+            }
+            self.faults.push(Held { target: target.clone(), confirmed_at, ..Held::new(fault) });
+        }
+    }
+
+    /// True if the rule is a symptom of an open fault that is at least as severe, for which it must not page again.
+    fn is_explained(&self, rule: &Rule, condition: &Condition) -> bool {
+        let mut measured = self.faults.iter().filter(|held| matches!(held.state, State::Measured));
+        measured.any(|Held { fault, .. }| {
+            rule.explained_by.iter().any(|name| name == fault.id().0)
+                && fault.severity() >= condition.status.severity()
+                && self.is_open(fault)
+        })
+    }
+
+    fn note_critical(&mut self, after: Millis) {
+        self.critical_after = self.critical_after.into_iter().chain([after]).min();
+    }
+
+    fn hold(&mut self, held: &Held, step: Option<Step>) {
+        let step = step.filter(|_| self.is_open(&held.fault));
+        self.faults.push(held.unmeasured(step, self.context.inputs.at));
+    }
+
+    /// Holds a fault until a person dismisses it, or the shard gives up on it.
+    fn hold_while_open(&mut self, held: &Held, step: Option<Step>) {
+        let now = self.context.inputs.at;
+        let is_recent = held.unmeasured_since().is_none_or(|at| now.since(at) < REPLICATION_DELAY);
+        if is_recent || self.is_open(&held.fault) {
+            self.hold(held, step);
+        }
+    }
+
+    fn remove(&mut self, held: &Held) {
+        if self.is_open(&held.fault) {
+            let fault = new_fault(&held.fault.name, held.subject(), &held.fault.reason);
+            let state = State::Removed { at: self.context.inputs.at };
+            self.faults.push(Held { state, ..Held::new(fault.ended(Ending::Removed)) });
+        }
+    }
+
+    fn is_open(&self, fault: &Fault) -> bool {
+        let Some(row) = (self.context.inputs.stored)(self.resource) else { return false };
+        // The shard stores no subjects until all nodes are upgraded.
+        let causes_status =
+            [fault.subject(), None].iter().any(|one| row.state.health.is_open(&fault.name, *one));
+        // During a gap, it is open without a status.
+        let is_critical = fault.name.ends_with(":critical");
+        causes_status
+            || row.faults().iter().any(|open| {
+                open.id() == fault.id() && (open.severity == Severity::Critical || !is_critical)
+            })
+    }
+
+    /// True if service discovery has removed the member of a cluster that had the fault.
+    fn has_lost_target(&self, held: &Held) -> bool {
+        let targets = &self.context.targets;
+        held.target
+            .as_ref()
+            .is_some_and(|key| !targets.all.contains_key(key) && targets.knows_job(&key.job))
+    }
+}
+
+/// True if a subject that comes and goes by nature is gone. If all are gone at once, its collector may have failed.
+fn has_left(rule: &Rule, reading: &Reading, held: &Held) -> bool {
+    let sees_others = match reading.input {
+        Finding::Present => true,
+        Finding::Absent => rule.is_only_if_present,
+        Finding::Failed(_) => false,
+    };
+    sees_others && rule.transient.as_ref().is_some_and(|pattern| pattern.matches(held.subject()))
+}
+
+fn new_fault(code: &str, subject: &str, reason: &str) -> Fault {
+    let fault = Fault::new(code, reason);
+    if subject.is_empty() { fault } else { fault.about(subject) }
+}
+
+fn step(rule: &Rule, condition: &Condition) -> Step {
+    Step { after: rule.pending_for, status: condition.status }
+}
+
+fn step_of(rule: &Rule, held: &Held) -> Option<Step> {
+    let condition = rule.conditions.iter().find(|one| one.fault == *held.fault.name)?;
+    Some(step(rule, condition))
+}
+
+fn reason(rule: &Rule, breach: &Breach, more: usize, now: WallTime) -> String {
+    let mut reason = render_template(&rule.reason, &breach.worst, now);
+    if more > 0 {
+        reason = format!("{reason} (and {more} more)");
+    }
+    match &rule.remedy {
+        // No full stop at the end, because the reasons of several faults are joined.
+        Some(remedy) => {
+            format!("{}. {}", reason.trim_end_matches('.'), remedy.trim_end_matches('.'))
+        }
+        None => reason,
+    }
+}

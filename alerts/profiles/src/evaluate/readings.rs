@@ -1,0 +1,185 @@
+//! The results of one rule for one resource, by subject.
+//!
+//! Invariant: a subject that passes is recorded only while it has a fault, so healthy series cost no memory.
+
+use std::collections::BTreeMap;
+
+use model::{ResourceSpec, fault::subject_name};
+use promql::Series;
+use series::NAME;
+
+use super::{
+    targets::{TargetKey, Targets, value},
+    tracked::{Finding, Tuning},
+};
+use crate::{INSTANCE, JOB, profile::Kind, rule::Rule};
+
+/// Stands for the subjects of a rule that exceed its limit.
+pub(super) const OTHERS: &str = "(others)";
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct Reading {
+    pub(super) finding: Finding,
+    /// The series of the rule's `input`, as of the last time that they were needed.
+    pub(super) input: Finding,
+    pub(super) breaches: BTreeMap<String, Breach>,
+    /// The subjects that had a fault before this round.
+    watched: BTreeMap<String, Evidence>,
+}
+
+/// The worst series of a subject for which a condition holds.
+#[derive(Debug, Clone)]
+pub(super) struct Breach {
+    pub(super) worst: Series,
+    /// The index of its most severe condition.
+    pub(super) condition: usize,
+    pub(super) excess: f64,
+    /// The index of the most severe condition that holds for the rule's `latest`.
+    pub(super) latest_condition: Option<usize>,
+}
+
+/// The knowledge about a subject that had a fault. The strongest is last.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Evidence {
+    None,
+    /// The rule has its input, but no result.
+    Input,
+    /// An override leaves out its series.
+    Ignored,
+    Result,
+}
+
+/// Names the subjects of one rule.
+pub(super) struct Subjects<'a> {
+    pub(super) kind: &'a Kind,
+    pub(super) rule: &'a Rule,
+    pub(super) targets: &'a Targets,
+}
+
+impl Subjects<'_> {
+    /// Returns the subject of a series; empty if it stands for the whole resource.
+    pub(super) fn of(&self, series: &Series, spec: &ResourceSpec) -> String {
+        let labels = &series.labels;
+        let mut pairs: Vec<(&str, &str)> = match &self.rule.subject {
+            Some(names) => names.iter().map(|name| (name.as_str(), labels.get(name))).collect(),
+            None => {
+                let target = self.targets.all.get(&TargetKey::of(labels));
+                // A label that is added to a target must not make its faults new ones.
+                let is_of_target = |name: &str| {
+                    spec.labels.contains_key(name)
+                        || target.is_some_and(|target| !target.labels.get(name).is_empty())
+                };
+                let is_own = |name: &str| match name {
+                    NAME | JOB => false,
+                    INSTANCE => !self.kind.is_by(INSTANCE),
+                    _ => !self.kind.is_by(name) && !is_of_target(name),
+                };
+                labels.iter().filter(|(name, _)| is_own(name)).collect()
+            }
+        };
+        pairs.retain(|(_, value)| !value.is_empty());
+        if let [(_, only)] = pairs[..] {
+            return subject_name(only);
+        }
+        let pairs: Vec<_> = pairs.iter().map(|(name, value)| format!("{name}={value}")).collect();
+        subject_name(&pairs.join(","))
+    }
+}
+
+impl Reading {
+    /// Returns the reading of a rule that has not run yet.
+    pub(super) fn pending() -> Self {
+        Self { input: Finding::Present, ..Self::default() }
+    }
+
+    /// Starts a round. `finding` applies unless a series is added.
+    pub(super) fn restart<'a>(&mut self, finding: Finding, held: impl Iterator<Item = &'a str>) {
+        self.finding = finding;
+        self.breaches.clear();
+        self.watched = held.map(|subject| (subject.to_owned(), Evidence::None)).collect();
+    }
+
+    /// Adds one series of the rule's result.
+    pub(super) fn add_result(
+        &mut self,
+        series: &Series,
+        rule: &Rule,
+        tuning: &Tuning,
+        subject: impl FnOnce() -> String,
+    ) {
+        if rule.is_nan_missing && value(series).is_nan() {
+            return;
+        }
+        self.finding = Finding::Present;
+        self.input = Finding::Present;
+        let violation = rule.violation(value(series), &tuning.limits);
+        if violation.is_none() && self.watched.is_empty() {
+            return;
+        }
+        let subject = subject();
+        if tuning.ignores(series) {
+            self.record(&subject, Evidence::Ignored);
+            return;
+        }
+        self.record(&subject, Evidence::Result);
+        let Some((condition, excess)) = violation else { return };
+        let breach = Breach { worst: series.clone(), condition, excess, latest_condition: None };
+        if self.breaches.get(&subject).is_none_or(|known| breach.order(known).is_lt()) {
+            self.breaches.insert(subject, breach);
+        }
+    }
+
+    /// Adds one series of the rule's `input`.
+    pub(super) fn add_input(&mut self, series: &Series, subject: impl FnOnce() -> String) {
+        if value(series).is_nan() && !series.samples.values.is_empty() {
+            return;
+        }
+        self.input = Finding::Present;
+        if !self.watched.is_empty() {
+            self.record(&subject(), Evidence::Input);
+        }
+    }
+
+    /// Adds one series of the rule's `latest`.
+    pub(super) fn add_latest(&mut self, condition: usize, subject: &str) {
+        if let Some(breach) = self.breaches.get_mut(subject) {
+            let known = breach.latest_condition.unwrap_or(condition);
+            breach.latest_condition = Some(known.min(condition));
+        }
+    }
+
+    /// A series without a subject speaks for all, and any series for a fault that names none.
+    fn record(&mut self, subject: &str, evidence: Evidence) {
+        for (watched, known) in &mut self.watched {
+            if subject.is_empty() || [subject, "", OTHERS].contains(&watched.as_str()) {
+                *known = evidence.max(*known);
+            }
+        }
+    }
+
+    pub(super) fn evidence(&self, subject: &str) -> Evidence {
+        self.watched.get(subject).copied().unwrap_or(Evidence::None)
+    }
+
+    /// Returns the number of subjects that had a fault, and of which nothing is known now.
+    pub(super) fn lost_subjects(&self) -> usize {
+        self.watched.values().filter(|evidence| **evidence == Evidence::None).count()
+    }
+
+    /// True if a subject that had a fault is not in the result.
+    pub(super) fn is_missing_subject(&self) -> bool {
+        self.watched.values().any(|evidence| *evidence <= Evidence::Input)
+    }
+
+    /// True if no subject has a fault, or has just had one.
+    pub(super) fn is_quiet(&self) -> bool {
+        self.breaches.is_empty() && self.watched.is_empty()
+    }
+}
+
+impl Breach {
+    /// Orders the worst first.
+    pub(super) fn order(&self, other: &Self) -> std::cmp::Ordering {
+        self.condition.cmp(&other.condition).then(other.excess.total_cmp(&self.excess))
+    }
+}

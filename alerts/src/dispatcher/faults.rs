@@ -1,0 +1,203 @@
+//! Pages for the faults that a resource gets while its alert already fires.
+//!
+//! A new fault that is as severe as the worst one notifies again, and lifts the acknowledgement. A less severe one must
+//! reach only those whom it would reach alone, so it gets an alert of its own; see `lesser.rs`.
+//!
+//! Invariant: a fault that is known, or that was known a moment ago, notifies no one.
+
+mod lesser;
+
+use std::collections::BTreeSet;
+
+use model::{
+    Severity, ShardTime,
+    fault::{EndedFault, Ending, OpenFault},
+};
+use serde::{Deserialize, Serialize};
+
+use super::{Dispatcher, assign::opens_incidents, identity::IMPROVEMENT_HOLD};
+use crate::{DispatchConfig, Fingerprint, Labels, Now, Quote, TimelineEvent};
+
+/// Maximum number of new and of ended faults that one change adds to a timeline.
+const MAX_RECORDED: usize = 8;
+
+/// The faults behind the outage of a resource.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct OutageFaults {
+    /// The open faults.
+    pub open: Vec<OpenFault>,
+    /// The latest faults that have ended.
+    pub ended: Vec<EndedFault>,
+    /// The resource's display name.
+    pub resource_name: String,
+    /// The labels that the alert would have if the resource were WARNING.
+    pub warning_labels: Labels,
+}
+
+/// A fault that an alert has been raised with.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct KnownFault {
+    code: String,
+    subject: Option<String>,
+    /// Its worst severity so far.
+    severity: Severity,
+    /// The time since which it has not been open.
+    ended_at: Option<ShardTime>,
+    /// True if the alert for less severe faults reports it.
+    is_lesser: bool,
+}
+
+impl KnownFault {
+    fn new(fault: &OpenFault) -> Self {
+        let OpenFault { code, subject, severity, .. } = fault.clone();
+        Self { code, subject, severity, ended_at: None, is_lesser: false }
+    }
+
+    fn is(&self, fault: &OpenFault) -> bool {
+        (self.code.as_str(), self.subject.as_deref()) == fault.id()
+    }
+}
+
+impl OutageFaults {
+    fn worst(&self) -> Option<Severity> {
+        self.open.iter().map(|fault| fault.severity).max()
+    }
+
+    fn ending_of(&self, known: &KnownFault) -> Option<&EndedFault> {
+        self.ended.iter().rev().find(|ended| known.is(&ended.fault))
+    }
+}
+
+impl Dispatcher {
+    /// Compares an alert's faults with those that it was last raised with. `was_acknowledged` and `has_worsened` tell
+    /// what its new level has already changed.
+    pub(super) fn track_faults(
+        &mut self,
+        id: Fingerprint,
+        faults: &OutageFaults,
+        (was_acknowledged, has_worsened): (bool, bool),
+        now: Now,
+    ) {
+        let may_have_lesser = self.has_notified(id, now);
+        let Some(alert) = self.alerts.get_mut(&id) else { return };
+        // Version 0.4.0 stores no faults, so those of its alerts count as known.
+        let Some(before) = alert.faults.clone().filter(|_| alert.is_firing()) else {
+            let known = Some(faults.open.iter().map(KnownFault::new).collect());
+            if std::mem::replace(&mut alert.faults, known) != alert.faults && alert.is_firing() {
+                self.dirty.alerts.insert(id);
+            }
+            return;
+        };
+        let mut known = before.clone();
+        known.retain(|one| one.ended_at.is_none_or(|at| now.time.since(at) < IMPROVEMENT_HOLD));
+        let ended = mark_ended(&mut known, faults, now);
+        let mut severe = Vec::new();
+        for fault in &faults.open {
+            let is_worst = Some(fault.severity) == faults.worst();
+            let is_new = if let Some(one) = known.iter_mut().find(|one| one.is(fault)) {
+                let is_worse = fault.severity > one.severity;
+                one.severity = one.severity.max(fault.severity);
+                one.ended_at = None;
+                one.is_lesser &= !is_worst;
+                is_worse && !has_worsened
+            } else {
+                let is_lesser = fault.is_news && !is_worst && may_have_lesser && !has_worsened;
+                known.push(KnownFault { is_lesser, ..KnownFault::new(fault) });
+                fault.is_news
+            };
+            severe.extend((is_new && is_worst).then_some(fault));
+        }
+        if known != before {
+            self.dirty.alerts.insert(id);
+        }
+        alert.faults = Some(known);
+        for ended in ended.into_iter().take(MAX_RECORDED) {
+            let text = Quote::new(&ended.fault.text);
+            self.add_to_timelines([id], now, &TimelineEvent::FaultEnded { text, how: ended.how });
+        }
+        if !severe.is_empty() {
+            self.page_again(id, was_acknowledged);
+        }
+        for (number, fault) in severe.into_iter().take(MAX_RECORDED).enumerate() {
+            let text = Quote::new(&fault.text);
+            let lifts_acknowledgement = number == 0 && was_acknowledged && !has_worsened;
+            let event = TimelineEvent::NewFault { text, lifts_acknowledgement };
+            self.add_to_timelines([id], now, &event);
+        }
+    }
+
+    fn page_again(&mut self, id: Fingerprint, was_acknowledged: bool) {
+        let Some(alert) = self.alerts.get_mut(&id) else { return };
+        // The routes of a former peak must not be woken for a fault that is below it.
+        if let Some(improved) = alert.improved.take() {
+            alert.level = improved.level;
+        }
+        self.sequence += 1;
+        alert.sequence = self.sequence;
+        alert.taken_by = None;
+        alert.taken_until = None;
+        let incident = alert.incident;
+        self.lift_acknowledgement(incident);
+        *self.with_new_fault.entry(id).or_default() |= was_acknowledged;
+        self.dirty.alerts.insert(id);
+        self.unrouted.insert(id);
+    }
+
+    fn lift_acknowledgement(&mut self, incident: u64) {
+        if let Some(incident) = self.incident_mut(incident) {
+            incident.taken_by = None;
+        }
+    }
+
+    /// Takes an alert with a new fault out of the groups whose key would not page again, and removes them from `slots`.
+    /// They still send its resolved notification. A receiver that opens incidents may have its own acknowledgement.
+    pub(super) fn leave_known_keys(
+        &mut self,
+        id: Fingerprint,
+        slots: &mut BTreeSet<String>,
+        config: &DispatchConfig,
+    ) {
+        let Some(was_acknowledged) = self.with_new_fault.remove(&id) else { return };
+        let Some(alert) = self.alerts.get(&id) else { return };
+        let receivers: Vec<_> = config.routes_of(alert).map(|route| &route.receiver).collect();
+        slots.retain(|slot| {
+            let Some(group) = self.groups.get_mut(slot) else { return true };
+            let must_leave = receivers.contains(&&group.receiver)
+                && (was_acknowledged || opens_incidents(config, &group.receiver))
+                && group.outlets.values().any(|delivery| delivery.has_sent(id, 0));
+            if must_leave {
+                group.left.insert(id);
+                self.dirty.groups.insert(slot.clone());
+            }
+            !must_leave
+        });
+    }
+}
+
+/// Marks the known faults that are no longer open, and returns how they ended.
+fn mark_ended<'a>(
+    known: &mut [KnownFault],
+    faults: &'a OutageFaults,
+    now: Now,
+) -> Vec<&'a EndedFault> {
+    let mut ended = Vec::new();
+    for one in known.iter_mut().filter(|one| one.ended_at.is_none()) {
+        if !faults.open.iter().any(|fault| one.is(fault)) {
+            one.ended_at = Some(now.time);
+            ended.extend(faults.ending_of(one));
+        }
+    }
+    ended
+}
+
+/// Describes an ending, after the text of its fault.
+#[must_use]
+pub fn describe_ending(how: Ending) -> &'static str {
+    match how {
+        Ending::Recovered => "recovered",
+        Ending::Removed => "was removed, and did not recover",
+        Ending::Moved => "moved to another resource",
+        Ending::NoData => "has had no data, and no recovery was measured",
+        Ending::Dismissed => "was dismissed, and no recovery was measured",
+    }
+}

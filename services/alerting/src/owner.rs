@@ -1,0 +1,118 @@
+//! Finds the owner of something, and builds the owner's copy of an alert for the monitoring team.
+//!
+//! The copy is an alert of its own, so that neither team's silence or acknowledgement changes the other's pages.
+//!
+//! Invariant: no recipient gets both the alert and its copy.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use alerts::{COPY_FOR, DesiredAlert, Fingerprint, Labels, Scope, is_within, labels};
+use model::{HealthStatus, ResourceSpec};
+use serde::{Deserialize, Serialize};
+
+use crate::Settings;
+
+/// The [`alerts::Recipient::key`]s of some recipients.
+pub(crate) type Recipients = BTreeSet<String>;
+
+/// The facts about something from which its owner follows.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Owned {
+    /// An object of the configuration, or a writer of samples.
+    Scoped(Scope),
+    /// An object of a Kubernetes cluster.
+    Object {
+        /// The name of its source.
+        cluster_id: String,
+        /// Its namespace.
+        namespace: String,
+        /// Its own labels.
+        labels: Labels,
+    },
+    /// A series, with its labels.
+    Series(Labels),
+    /// A resource. Every node has it, so it is never sent.
+    #[serde(skip)]
+    Resource(Arc<ResourceSpec>),
+}
+
+impl Owned {
+    /// Returns a key that is the same for the things of one scope, namespace or team, which share limits.
+    pub(crate) fn tenant(&self) -> String {
+        match self {
+            Self::Scoped(scope) => scope.to_string(),
+            Self::Object { cluster_id, namespace, .. } => format!("{cluster_id}/{namespace}"),
+            Self::Series(labels) => format!("team={}", labels.get("team").map_or("", |team| team)),
+            Self::Resource(spec) => {
+                format!("team={}", spec.labels.get("team").map_or("", |team| team))
+            }
+        }
+    }
+}
+
+impl Settings {
+    /// Returns the labels by which routes and scopes recognize the owner. They are empty if there is no team.
+    #[must_use]
+    pub fn owner_of(&self, owned: &Owned) -> Labels {
+        match owned {
+            Owned::Scoped(scope) => labels(scope.fixed_labels()),
+            Owned::Object { cluster_id, namespace, labels: own } => {
+                let mut all = labels([("cluster_id", cluster_id), ("namespace", namespace)]);
+                all.extend(labels(own.iter().map(|(key, value)| (series::label_name(key), value))));
+                all
+            }
+            Owned::Series(own) => {
+                let mut all = own.clone();
+                // With the id, an alert about the series would count as one about that resource.
+                all.retain(|name, _| ![series::NAME, "resource_id"].contains(&name.as_str()));
+                all
+            }
+            Owned::Resource(spec) => self.health_labels(spec, HealthStatus::Critical),
+        }
+    }
+
+    /// True if a reader with this scope owns it, or has no scope.
+    pub(crate) fn is_owned_by(&self, owned: &Owned, reader: &Scope) -> bool {
+        match owned {
+            Owned::Scoped(scope) => reader.contains(scope),
+            Owned::Object { .. } | Owned::Series(_) | Owned::Resource(_) => {
+                is_within(reader, &self.owner_of(owned))
+            }
+        }
+    }
+
+    /// Returns the recipients of an alert with these labels.
+    pub(crate) fn recipients_of(&self, labels: &Labels) -> Recipients {
+        self.dispatch.recipients(labels).into_iter().map(|recipient| recipient.key).collect()
+    }
+
+    /// Returns the recipients that need no copy of an alert for the monitoring team.
+    ///
+    /// These include that team's receivers of critical alerts, unless the alert is lost for want of a route. Its routes
+    /// have decided not to wake them, and a copy must not overrule that.
+    pub(crate) fn covered_by(&self, original: &Labels) -> Recipients {
+        let routing = &self.dispatch.routing;
+        let mut covered = self.recipients_of(original);
+        let has_own_route = routing
+            .matching(original)
+            .any(|route| routing.root_receiver() != Some(route.receiver.as_str()));
+        if has_own_route || !covered.is_empty() {
+            covered.extend(self.recipients_of(&self.self_alert_labels()));
+        }
+        covered
+    }
+}
+
+/// Returns the [`DesiredAlert::subject`] of the copy of an alert with this subject.
+pub(crate) fn copy_subject(original: Fingerprint) -> Fingerprint {
+    Fingerprint::of(&labels([(COPY_FOR, original.to_string())]))
+}
+
+/// Turns an alert for the monitoring team into its copy. `own` are the copy's labels besides those of the `owner`.
+pub(crate) fn copy_for_owner(original: DesiredAlert, owner: &Labels, own: Labels) -> DesiredAlert {
+    let mut all = owner.clone();
+    all.extend(own);
+    all.insert(COPY_FOR.to_owned(), "owner".to_owned());
+    DesiredAlert { labels: all, subject: original.subject.map(copy_subject), ..original }
+}

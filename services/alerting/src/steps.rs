@@ -1,0 +1,119 @@
+//! The decisions of the alerting leader as synchronous steps, without I/O or a clock of their own.
+//!
+//! The leader runs them on its replicas, and the paging simulation on a shard in memory.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use alerts::{Channel, Dispatcher, Notification, Now};
+use model::{Resource, ResourceId, ShardId, ShardTime, Term, WallTime};
+use raft::Shards;
+
+use crate::{
+    Settings, UPGRADED_RULES_VERSION,
+    health::{HealthAlerts, ResourceView, prepare_for_receiver},
+};
+
+/// Read access to the replicated state that decisions depend on.
+pub trait Replica {
+    /// Returns the rules version that all nodes support.
+    fn rules_version(&self) -> u32;
+    /// Returns the number of shards.
+    fn shard_count(&self) -> u32;
+    /// Returns a resource.
+    fn resource(&self, id: &ResourceId) -> Option<Arc<Resource>>;
+    /// Returns the resources of a shard that are not HEALTHY.
+    fn unhealthy(&self, shard: ShardId) -> Vec<Arc<Resource>>;
+    /// Returns the end of the latest long period without a quorum.
+    fn recovered_at(&self) -> Option<ShardTime>;
+    /// Returns the time that has certainly been reached, if it is known.
+    fn confirmed_now(&self) -> Option<WallTime>;
+}
+
+impl Replica for Shards {
+    fn rules_version(&self) -> u32 {
+        Self::rules_version(self)
+    }
+
+    fn shard_count(&self) -> u32 {
+        Self::shard_count(self)
+    }
+
+    fn resource(&self, id: &ResourceId) -> Option<Arc<Resource>> {
+        self.local_resource(id)
+    }
+
+    fn unhealthy(&self, shard: ShardId) -> Vec<Arc<Resource>> {
+        self.local_unhealthy(shard)
+    }
+
+    fn recovered_at(&self) -> Option<ShardTime> {
+        self.meta_recovered_at()
+    }
+
+    fn confirmed_now(&self) -> Option<WallTime> {
+        Self::confirmed_now(self)
+    }
+}
+
+/// Builds a new leader's dispatcher from the stored records. Also returns the keys of those that cannot be decoded.
+///
+/// `secret` is used for acknowledgement links unless one is already stored.
+#[must_use]
+pub fn take_over(
+    replica: &dyn Replica,
+    records: &[(String, Arc<[u8]>)],
+    settings: &Settings,
+    term: Term,
+    secret: String,
+    now: Now,
+) -> (Dispatcher, Vec<String>) {
+    let has_mixed_versions = replica.rules_version() < UPGRADED_RULES_VERSION;
+    let (mut dispatcher, undecodable) =
+        Dispatcher::load_for_cluster(records, &settings.dispatch, now, has_mixed_versions);
+    dispatcher.take_over(term.0, secret, now);
+    (dispatcher, undecodable)
+}
+
+/// Turns the health of resources into alerts. It caches its results, so new settings need a new one.
+#[derive(Default)]
+pub struct HealthPass(HealthAlerts);
+
+impl HealthPass {
+    /// Raises and resolves the alerts of the shards in `caught_up`, and decides which notifications are due.
+    pub fn run(
+        &mut self,
+        dispatcher: &mut Dispatcher,
+        replica: &dyn Replica,
+        caught_up: &BTreeSet<ShardId>,
+        settings: &Settings,
+        now: Now,
+    ) {
+        let resources = ResourceView {
+            unhealthy: caught_up.iter().map(|shard| (*shard, replica.unhealthy(*shard))).collect(),
+            is_complete: caught_up.len() == replica.shard_count() as usize,
+            lookup: &|id| replica.resource(id),
+            is_upgraded: replica.rules_version() >= UPGRADED_RULES_VERSION,
+            recovered_at: replica.recovered_at(),
+        };
+        dispatcher.set_mixed_versions(!resources.is_upgraded);
+        dispatcher.mutes_for_all = replica.rules_version() < raft::CONFIG_RULES;
+        self.0.omits_copies = replica.rules_version() < model::fault::FAULT_RULES;
+        self.0.raise(dispatcher, &resources, settings, now);
+        dispatcher.confirm_time(replica.confirmed_now().unwrap_or_default());
+        dispatcher.advance(&settings.dispatch, now);
+    }
+}
+
+/// Words a notification for its receiver, and returns the channel to send it through. `None` if that is no longer
+/// configured.
+pub fn prepare<'a>(
+    notification: &mut Notification,
+    replica: &dyn Replica,
+    settings: &'a Settings,
+) -> Option<&'a Channel> {
+    let channel = &settings.integrations.get(&notification.receipt.channel)?.channel;
+    for (_, alert) in &mut notification.alerts {
+        prepare_for_receiver(alert, &channel.scope, &|id| replica.resource(id));
+    }
+    Some(channel)
+}

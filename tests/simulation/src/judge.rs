@@ -1,0 +1,167 @@
+//! Decides whether the messages that arrive keep the rules of paging.
+//!
+//! Invariant: it knows only the world and the messages. Its times are the promises of the manual, with a margin for the
+//! resolution of the clock.
+
+mod case;
+mod deadlines;
+mod inboxes;
+mod messages;
+
+use std::collections::BTreeMap;
+
+use crate::world::{Id, Inhibition, Routes, Seconds, World};
+use case::Case;
+use inboxes::Inboxes;
+
+/// Time in which the monitor notices a change of a target, and may send messages that do not reflect it yet.
+const LAG: Seconds = 60;
+/// Time for which an improved outage stays with the receivers that were paged for it.
+const IMPROVEMENT_HOLD: Seconds = 300;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Rule {
+    /// Every fault reaches its owner in time, unless it is muted or routed to no one.
+    Delivery,
+    /// A new fault alerts someone, even on an acknowledged resource.
+    NewFault,
+    /// Only a measurement is good news.
+    Evidence,
+    /// Whatever is over is closed at its receivers.
+    Closure,
+    /// Blindness is reported to the owner and to the monitor's operators.
+    Blindness,
+    /// A known fault or cause does not page again, and a mute holds.
+    OnePage,
+    /// No one is paged for something that did not happen.
+    NoFalsePage,
+    /// A team cannot change another team's pages.
+    Isolation,
+}
+
+#[derive(Debug)]
+pub(crate) struct Violation {
+    pub(crate) rule: Rule,
+    pub(crate) text: String,
+}
+
+/// The number of times that each rule applied.
+#[derive(Debug, Default)]
+pub(crate) struct Counts(BTreeMap<Rule, usize>);
+
+pub(crate) struct Judge {
+    cases: BTreeMap<Id, Case>,
+    inboxes: Inboxes,
+    routes: Routes,
+    /// The last change of a route, an owner or a dependency.
+    reconfigured_at: Seconds,
+    counts: Counts,
+}
+
+impl Rule {
+    pub(crate) const ALL: [Self; 8] = [
+        Self::Delivery,
+        Self::NewFault,
+        Self::Evidence,
+        Self::Closure,
+        Self::Blindness,
+        Self::OnePage,
+        Self::NoFalsePage,
+        Self::Isolation,
+    ];
+}
+
+impl Counts {
+    pub(crate) fn add(&mut self, rule: Rule, count: usize) {
+        *self.0.entry(rule).or_default() += count;
+    }
+
+    pub(crate) fn merge(&mut self, other: &Self) {
+        for (rule, count) in &other.0 {
+            self.add(*rule, *count);
+        }
+    }
+
+    pub(crate) fn of(&self, rule: Rule) -> usize {
+        self.0.get(&rule).copied().unwrap_or_default()
+    }
+
+    fn require(
+        &mut self,
+        rule: Rule,
+        holds: bool,
+        describe: impl FnOnce() -> String,
+    ) -> Result<(), Violation> {
+        self.add(rule, 1);
+        if holds { Ok(()) } else { Err(Violation { rule, text: describe() }) }
+    }
+}
+
+impl Judge {
+    pub(crate) fn new(world: &World) -> Self {
+        Self {
+            cases: world.targets.iter().map(|(id, target)| (*id, Case::new(target))).collect(),
+            inboxes: Inboxes::default(),
+            routes: world.routes,
+            reconfigured_at: 0,
+            counts: Counts::default(),
+        }
+    }
+
+    pub(crate) fn into_counts(self) -> Counts {
+        self.counts
+    }
+
+    /// Notes what people have done, which takes effect at once.
+    pub(crate) fn observe_requests(&mut self, world: &World) {
+        if std::mem::replace(&mut self.routes, world.routes) != world.routes {
+            self.reconfigured_at = world.now;
+        }
+        for (id, case) in &mut self.cases {
+            let target = &world.targets[id];
+            if target.owner != case.target.owner || target.parent != case.target.parent {
+                self.reconfigured_at = world.now;
+            }
+            if target.acknowledged_at != case.target.acknowledged_at {
+                self.inboxes.acknowledge(*id);
+            }
+            case.observe_requests(target, world.now);
+        }
+    }
+
+    /// Notes what a check can see at this time.
+    pub(crate) fn observe_targets(&mut self, world: &World) {
+        for case in self.cases.values_mut() {
+            case.observe(world);
+        }
+    }
+
+    /// Returns a resource and its ancestors.
+    fn lineage(&self, id: Id) -> impl Iterator<Item = Id> {
+        std::iter::successors(Some(id), |id| self.cases[id].target.parent)
+    }
+
+    /// Returns a resource, and each ancestor whose outage or maintenance explains the one before it.
+    fn causes(&self, id: Id, now: Seconds) -> impl Iterator<Item = Id> {
+        std::iter::successors(Some(id), move |id| {
+            let case = &self.cases[id];
+            let parent = case.target.parent.filter(|_| !case.is_in_maintenance(now))?;
+            self.cases[&parent].cuts_off_dependents(now).then_some(parent)
+        })
+    }
+
+    fn root_cause(&self, id: Id, now: Seconds) -> Id {
+        self.causes(id, now).last().unwrap_or(id)
+    }
+
+    /// Returns the time of the last change elsewhere that may have changed who is notified of a resource.
+    fn surroundings_changed_at(&self, id: Id) -> Seconds {
+        let top = self.lineage(id).last();
+        let is_related = |other: Id| {
+            self.routes.inhibition == Inhibition::All
+                || top != Some(id) && self.lineage(other).last() == top
+        };
+        let related = self.cases.iter().filter(|(other, _)| **other != id && is_related(**other));
+        related.map(|(_, case)| case.changed_at).fold(self.reconfigured_at, Seconds::max)
+    }
+}

@@ -1,0 +1,194 @@
+//! The course of one resource, as far as a check could see it.
+
+use std::collections::BTreeMap;
+
+use super::{IMPROVEMENT_HOLD, LAG};
+use crate::world::{Part, Presence, Seconds, Severity, TICK, Target, World};
+
+/// Time after which a fault that comes back, or an outage that gets worse again, is certainly new.
+pub(super) const MEMORY: Seconds = IMPROVEMENT_HOLD + 2 * LAG;
+
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Fault {
+    pub(super) severity: Severity,
+    /// Its start, if someone must be alerted although the resource is already known to fail.
+    pub(super) new_at: Option<Seconds>,
+    /// True if the resource has had a worse fault during this one, or shortly before.
+    pub(super) has_been_lesser: bool,
+}
+
+#[derive(Debug)]
+pub(super) struct Case {
+    pub(super) target: Target,
+    /// The open faults. They stay as they are while they cannot be measured.
+    pub(super) faults: BTreeMap<Part, Fault>,
+    /// The last time at which each part had a fault of at least each severity.
+    seen_at: BTreeMap<(Part, Severity), Seconds>,
+    pub(super) failing_since: Option<Seconds>,
+    pub(super) blind_since: Option<Seconds>,
+    pub(super) last_blind_at: Option<Seconds>,
+    /// The last time at which the monitor was blind or discarded its results.
+    interrupted_at: Option<Seconds>,
+    pub(super) fault_ended_at: Option<Seconds>,
+    /// The last measured recovery of a fault.
+    pub(super) recovered_at: Option<Seconds>,
+    /// The last change of any kind.
+    pub(super) changed_at: Seconds,
+    /// The last change that may notify all receivers of the resource.
+    pub(super) news_at: Seconds,
+    /// The last change that may notify only the receivers of warnings.
+    pub(super) minor_news_at: Seconds,
+}
+
+impl Case {
+    pub(super) fn new(target: &Target) -> Self {
+        Self {
+            target: target.clone(),
+            faults: BTreeMap::new(),
+            seen_at: BTreeMap::new(),
+            failing_since: None,
+            blind_since: None,
+            last_blind_at: None,
+            interrupted_at: None,
+            fault_ended_at: None,
+            recovered_at: None,
+            changed_at: 0,
+            news_at: 0,
+            minor_news_at: 0,
+        }
+    }
+
+    pub(super) fn severity(&self) -> Option<Severity> {
+        self.faults.values().map(|fault| fault.severity).max()
+    }
+
+    /// Returns true if it has lately had a fault of at least this severity.
+    pub(super) fn has_been(&self, severity: Severity, now: Seconds) -> bool {
+        self.seen_at.iter().any(|((_, seen), at)| *seen == severity && now <= at + MEMORY)
+    }
+
+    pub(super) fn is_in_maintenance(&self, now: Seconds) -> bool {
+        self.target.is_declared && now < self.target.maintenance_until
+    }
+
+    pub(super) fn is_muted(&self, now: Seconds) -> bool {
+        now < self.target.muted_until()
+    }
+
+    pub(super) fn cuts_off_dependents(&self, now: Seconds) -> bool {
+        self.severity() == Some(Severity::Critical) || self.is_in_maintenance(now)
+    }
+
+    pub(super) fn observe_requests(&mut self, target: &Target, now: Seconds) {
+        let known = &self.target;
+        let is_mute_changed = target.silenced_until != known.silenced_until
+            || target.maintenance_until != known.maintenance_until;
+        if is_mute_changed || target.is_declared != known.is_declared {
+            self.note_news(now);
+        }
+        if !target.is_declared {
+            self.faults.clear();
+            self.failing_since = None;
+            self.blind_since = None;
+        }
+        if target.acknowledged_at != self.target.acknowledged_at {
+            // The person has seen the resource as it is now.
+            self.faults.values_mut().for_each(|fault| fault.new_at = None);
+        }
+        self.target = target.clone();
+    }
+
+    pub(super) fn observe(&mut self, world: &World) {
+        let now = world.now;
+        if [self.target.silenced_until, self.target.maintenance_until].contains(&now) {
+            self.note_news(now);
+        }
+        if !self.target.is_declared {
+            return;
+        }
+        if self.target.is_blind != self.blind_since.is_some() {
+            self.blind_since = self.target.is_blind.then_some(now);
+            self.changed_at = now;
+        }
+        if self.target.is_blind || now <= self.target.maintenance_until {
+            self.interrupted_at = Some(now);
+            // The monitor may not have seen the end of a recent fault before it lost sight of it.
+            let recent = self.seen_at.values_mut().filter(|at| now <= **at + MEMORY);
+            recent.for_each(|at| *at = now);
+        }
+        if self.target.is_blind {
+            self.last_blind_at = Some(now);
+        } else {
+            self.measure(world);
+        }
+    }
+
+    fn measure(&mut self, world: &World) {
+        let now = world.now;
+        let is_resuming = self.interrupted_at.is_some_and(|at| now <= at + 3 * TICK);
+        if is_resuming && self.target.is_intermittent() {
+            // One pass decides when nothing else is known, and this target passes now and then.
+            self.recovered_at = Some(now);
+            self.failing_since = None;
+            self.note_news(now);
+        }
+        let before = self.severity();
+        for (part, condition) in self.target.parts.clone() {
+            let known = self.faults.get(&part).map(|fault| fault.severity);
+            let current = match condition.presence {
+                Presence::Present => condition.fault,
+                Presence::Vanished => known,
+                Presence::Gone => None,
+            };
+            if current != known {
+                self.changed_at = now;
+            }
+            match current {
+                Some(severity) if current > known => self.worsen(part, severity, before, world),
+                Some(severity) if current < known => {
+                    self.faults
+                        .insert(part, Fault { severity, new_at: None, has_been_lesser: true });
+                }
+                None if known.is_some() => {
+                    self.faults.remove(&part);
+                    self.fault_ended_at = Some(now);
+                    if condition.presence == Presence::Present {
+                        self.recovered_at = Some(now);
+                    }
+                }
+                Some(_) | None => {}
+            }
+        }
+        if self.severity().is_some() && self.severity() < before {
+            self.minor_news_at = now + IMPROVEMENT_HOLD;
+        }
+        for (part, fault) in &self.faults {
+            self.seen_at.insert((*part, Severity::Warning), now);
+            self.seen_at.insert((*part, fault.severity), now);
+        }
+        if self.has_been(Severity::Critical, now) {
+            let warnings = self.faults.values_mut().filter(|it| it.severity == Severity::Warning);
+            warnings.for_each(|fault| fault.has_been_lesser = true);
+        }
+        self.failing_since = self.severity().map(|_| self.failing_since.unwrap_or(now));
+    }
+
+    fn worsen(&mut self, part: Part, severity: Severity, before: Option<Severity>, world: &World) {
+        let now = world.now;
+        if Some(severity) < before {
+            self.minor_news_at = self.minor_news_at.max(now);
+        } else {
+            self.note_news(now);
+        }
+        let is_back = self.seen_at.get(&(part, severity)).is_some_and(|at| now <= at + MEMORY);
+        // Version 0.4.0 does not tell the faults of a resource apart.
+        let is_new = world.is_upgraded() && !is_back;
+        let new_at = is_new.then_some(now);
+        self.faults.insert(part, Fault { severity, new_at, has_been_lesser: false });
+    }
+
+    fn note_news(&mut self, now: Seconds) {
+        self.changed_at = now;
+        self.news_at = now;
+    }
+}

@@ -1,0 +1,162 @@
+//! The rules for a message that has arrived: it is true, it is not muted, and it says something new.
+
+use super::{Judge, LAG, Rule, Violation, case::Case, inboxes::Place};
+use crate::world::{Id, Inbox, Line, Message, Seconds, Severity, World};
+
+/// The words that a reader takes for good news.
+const GOOD_NEWS: [&str; 3] = ["back up", "healthy", "recovered"];
+/// The words with which a resolved alert says that it is only about a lesser fault.
+const PARTIAL_END: &str = "is still CRITICAL";
+
+impl Judge {
+    pub(crate) fn read(&mut self, message: &Message, world: &World) -> Result<(), Violation> {
+        self.check_novelty(message, world)?;
+        for line in &message.lines {
+            let place = Place::of(line, message);
+            if line.is_firing {
+                self.check_firing(line, world.now)?;
+                self.check_cause(&place, world.now)?;
+                self.inboxes.fire(line, message, world);
+            } else {
+                self.check_good_news(line, &place, world.now)?;
+                if line.summary.contains(PARTIAL_END) {
+                    self.close_lesser(&place)?;
+                } else {
+                    self.close(&place, world.now)?;
+                }
+            }
+        }
+        let has_firing = message.lines.iter().any(|line| line.is_firing);
+        if !message.is_open || message.inbox.deduplicates() && !has_firing {
+            for place in self.inboxes.under(message) {
+                self.close(&place, world.now)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn check_firing(&mut self, line: &Line, now: Seconds) -> Result<(), Violation> {
+        let id = line.about;
+        let case = &self.cases[&id];
+        self.counts.require(Rule::OnePage, !case.is_muted(now), || format!("{id:?} is muted"))?;
+        let is_true = match line.severity {
+            Some(severity) => case.has_been(severity, now),
+            None => case.last_blind_at.is_some_and(|at| now <= at + LAG),
+        };
+        self.counts.require(Rule::NoFalsePage, is_true, || format!("{id:?} is better than that"))
+    }
+
+    fn check_good_news(
+        &mut self,
+        line: &Line,
+        place: &Place,
+        now: Seconds,
+    ) -> Result<(), Violation> {
+        if !place.is_outage || !GOOD_NEWS.iter().any(|words| line.summary.contains(words)) {
+            return Ok(());
+        }
+        let opened_at = self.inboxes.get(place).map_or(0, |alert| alert.opened_at);
+        let recovered_at = self.cases[&place.about].recovered_at;
+        let was_measured = recovered_at.is_some_and(|at| at + LAG >= opened_at);
+        self.counts.require(Rule::Evidence, was_measured, || {
+            format!("no check has seen {:?} recover by {now} s", place.about)
+        })
+    }
+
+    fn close(&mut self, place: &Place, now: Seconds) -> Result<(), Violation> {
+        self.inboxes.close(place);
+        let case = &self.cases[&place.about];
+        let since = if place.is_outage { case.failing_since } else { case.blind_since };
+        let goes_on = since.is_some_and(|since| now > since + LAG);
+        self.counts.require(Rule::Evidence, !goes_on, || {
+            format!("{:?} is closed at {:?}, but is not over", place.about, place.inbox)
+        })
+    }
+
+    fn close_lesser(&mut self, place: &Place) -> Result<(), Violation> {
+        let Some(alert) = self.inboxes.get(place) else { return Ok(()) };
+        let opened_at = alert.opened_at;
+        if alert.severity == Some(Severity::Warning) {
+            self.inboxes.close(place);
+        }
+        let ended_at = self.cases[&place.about].fault_ended_at;
+        let has_ended = ended_at.is_some_and(|at| at + LAG >= opened_at);
+        self.counts.require(Rule::Evidence, has_ended, || {
+            format!("no fault of {:?} has ended", place.about)
+        })
+    }
+
+    /// Rejects a message that only repeats what its receiver knows.
+    fn check_novelty(&mut self, message: &Message, world: &World) -> Result<(), Violation> {
+        let is_ignored = message.inbox.deduplicates() && !self.inboxes.under(message).is_empty();
+        if is_ignored || message.lines.iter().any(|line| !line.is_firing) {
+            return Ok(());
+        }
+        let is_due = message.lines.iter().any(|line| self.is_due(&Place::of(line, message), world));
+        self.counts.require(Rule::OnePage, is_due, || {
+            format!("the last message to {:?} has nothing new", message.inbox)
+        })
+    }
+
+    fn is_due(&self, place: &Place, world: &World) -> bool {
+        let case = &self.cases[&place.about];
+        let news_at = self.news_at(place, case);
+        let is_acknowledged =
+            place.is_outage && case.target.acknowledged_at.is_some_and(|at| at >= news_at + LAG);
+        let Some(last) = self.inboxes.like(place).max_by_key(|alert| alert.received_at) else {
+            return !(is_acknowledged && matches!(place.inbox, Inbox::Manager(_)));
+        };
+        let is_repeat = last.received_on < world.days && !is_acknowledged;
+        let is_retry = self.inboxes.like(place).any(|alert| !alert.is_confirmed);
+        is_repeat || is_retry || last.received_at < news_at + LAG
+    }
+
+    /// Returns the time of the last change that may notify this receiver again.
+    fn news_at(&self, place: &Place, case: &Case) -> Seconds {
+        let news_at = case.news_at.max(self.surroundings_changed_at(place.about));
+        if !place.is_outage {
+            return news_at.max(case.changed_at);
+        }
+        let of_warnings = self.routes.inbox(case.target.owner, Severity::Warning);
+        let gets_warnings = match place.inbox {
+            Inbox::Manager(_) => of_warnings.is_some_and(Inbox::deduplicates),
+            inbox => of_warnings == Some(inbox),
+        };
+        if gets_warnings { news_at.max(case.minor_news_at) } else { news_at }
+    }
+
+    /// Rejects a first page for a resource whose cause this receiver already knows.
+    fn check_cause(&mut self, place: &Place, now: Seconds) -> Result<(), Violation> {
+        let id = place.about;
+        let Some(since) = self.cases[&id].failing_since else { return Ok(()) };
+        let is_first = place.is_outage && self.inboxes.like(place).next().is_none();
+        let is_plain = self.surroundings_changed_at(id).max(self.cases[&id].changed_at) <= since
+            && self.causes(id, now).all(|cause| self.is_plainly_seen(cause, now));
+        let root = self.root_cause(id, now);
+        if root == id || !is_first || !is_plain || matches!(place.inbox, Inbox::Manager(_)) {
+            return Ok(());
+        }
+        let root_since = self.cases[&root].failing_since;
+        let represents = |other: Id| {
+            let case = &self.cases[&other];
+            self.root_cause(other, now) == root
+                && case.severity() == Some(Severity::Critical)
+                && case.failing_since >= root_since
+                && self.causes(other, now).all(|cause| self.is_plainly_seen(cause, now))
+        };
+        let known = self.inboxes.all().find(|(other, alert)| {
+            other.inbox == place.inbox
+                && alert.severity == Some(Severity::Critical)
+                && represents(other.about)
+        });
+        let known = known.map(|(other, _)| other.about);
+        self.counts.require(Rule::OnePage, known.is_none(), || {
+            format!("{id:?} pages for the outage of {root:?}, which is known from {known:?}")
+        })
+    }
+
+    fn is_plainly_seen(&self, id: Id, now: Seconds) -> bool {
+        let case = &self.cases[&id];
+        case.target.is_watched() && !case.is_muted(now) && !case.target.is_intermittent()
+    }
+}

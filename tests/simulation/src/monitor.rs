@@ -1,0 +1,199 @@
+//! The product: a shard and an alerting leader, driven through their synchronous steps.
+
+mod checks;
+mod leader;
+mod receivers;
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use alerts::Now;
+use model::{
+    Millis, Owner, Resource, ResourceId, ShardId, ShardTime, WallTime, fault::FAULT_RULES,
+    health::RULES, maintenance::Maintenance,
+};
+use pager::steps::Replica;
+use raft::{Command, Dismissal, MemoryShard, Precondition, Registration, Removal, Reply, Report};
+
+use crate::{
+    operation::{Event, Operation},
+    world::{Id, Message, Part, Seconds, TICK, World},
+};
+use checks::{Checks, resource_id};
+use leader::Leader;
+
+const IN_MEMORY: &str = "the shard reads only what it has written";
+/// Longer than any mute, and than a fault stays open without a measurement.
+const A_DAY: Millis = Millis::from_secs(25 * 3_600);
+
+pub(crate) struct Monitor {
+    shard: Shard,
+    checks: BTreeMap<Id, Checks>,
+    leader: Leader,
+    windows: u64,
+}
+
+struct Shard(MemoryShard);
+
+impl Monitor {
+    pub(crate) fn start(world: &World) -> Self {
+        let rules = if world.is_upgraded() { RULES } else { FAULT_RULES - 1 };
+        let wall = WallTime::parse_rfc3339("2027-01-04T08:00:00Z").expect("it is a time");
+        let shard = Shard(MemoryShard::bootstrap(rules, wall).expect(IN_MEMORY));
+        let leader = Leader::start(&shard, world.routes);
+        let mut monitor = Self { shard, checks: BTreeMap::new(), leader, windows: 0 };
+        for id in world.targets.keys() {
+            monitor.declare(*id, world);
+        }
+        monitor
+    }
+
+    /// Passes on the operations that people perform. `world` already shows the effect. Returns false if the monitor
+    /// rejects the operation.
+    pub(crate) fn request(&mut self, operation: Operation, world: &World) -> bool {
+        match operation {
+            Operation::On(id, event) => return self.request_for(id, event, world),
+            Operation::Reload(routes) => self.leader.reload(&self.shard, routes),
+            Operation::Restart => self.restart(Millis(0)),
+            Operation::DayPasses => self.restart(A_DAY),
+            Operation::Upgrade => drop(self.shard.apply(Command::RaiseRules(RULES))),
+            Operation::Wait(_)
+            | Operation::Node(..)
+            | Operation::ReceiversFail(..)
+            | Operation::Crash => {}
+        }
+        true
+    }
+
+    fn request_for(&mut self, id: Id, event: Event, world: &World) -> bool {
+        match event {
+            Event::Acknowledge => return self.leader.acknowledge(&self.shard, &resource_id(id)),
+            Event::Dismiss(part) => return self.dismiss(id, part),
+            Event::Declare | Event::HandOver(_) | Event::DependOn(_) => self.declare(id, world),
+            Event::Remove => self.remove(id),
+            Event::Silence(seconds) => self.leader.silence(&self.shard, &resource_id(id), seconds),
+            Event::Maintenance(seconds) => self.start_maintenance(id, seconds),
+            Event::Fault(..)
+            | Event::Outage(_)
+            | Event::Recovery(_)
+            | Event::Vanish(_)
+            | Event::Return(_)
+            | Event::Blind
+            | Event::Sighted => {}
+        }
+        true
+    }
+
+    /// Checks every resource once, and returns the messages that arrive.
+    pub(crate) fn tick(&mut self, world: &mut World) -> Vec<Message> {
+        self.shard.0.advance(Millis::from_secs(TICK)).expect(IN_MEMORY);
+        let now = self.shard.now();
+        let mut reports = Vec::new();
+        for id in world.targets.keys() {
+            let Some(row) = self.shard.resource(&resource_id(*id)) else { continue };
+            let epoch = row.state.ledger.epoch();
+            let Some(slot) = epoch.current(now.time) else { continue };
+            reports.push(Report {
+                resource: row.id().clone(),
+                incarnation: row.identity.incarnation,
+                generation: row.identity.generation.0,
+                term: self.shard.0.term().0,
+                epoch: epoch.number,
+                slot,
+                body: self.checks.entry(*id).or_default().run(*id, world, now.wall),
+            });
+        }
+        self.shard.apply(Command::Observe(reports));
+        self.shard.0.follow_parents().expect(IN_MEMORY);
+        self.leader.pass(&self.shard, world)
+    }
+
+    /// Returns true if every resource is healthy, and no receiver is owed a notification.
+    pub(crate) fn is_idle(&self) -> bool {
+        self.shard.0.unhealthy().is_empty() && self.leader.is_idle()
+    }
+
+    fn declare(&mut self, id: Id, world: &World) {
+        let spec = checks::spec(id, &world.targets[&id]);
+        let registration =
+            Registration { spec, owner: Owner::Api, precondition: Precondition::None };
+        let reply = self.shard.apply(Command::Register(Box::new(registration)));
+        assert!(matches!(reply, Reply::Declared { .. }), "{reply:?}");
+    }
+
+    fn remove(&mut self, id: Id) {
+        let removal =
+            Removal { id: resource_id(id), owner: Owner::Api, precondition: Precondition::None };
+        let reply = self.shard.apply(Command::Remove(removal));
+        assert!(matches!(reply, Reply::Removed { .. }), "{reply:?}");
+    }
+
+    fn dismiss(&mut self, id: Id, part: Part) -> bool {
+        let resource = resource_id(id);
+        let faults = self.shard.resource(&resource).map(|row| row.faults()).unwrap_or_default();
+        let Some(fault) = faults.into_iter().find(|fault| fault.text.contains(part.name())) else {
+            return false;
+        };
+        let dismissal = Dismissal { resource, code: fault.code, subject: fault.subject };
+        let reply = self.shard.apply(Command::DismissFault(Box::new(dismissal)));
+        assert_eq!(reply, Reply::Done, "the fault of a vanished part can be dismissed");
+        true
+    }
+
+    fn start_maintenance(&mut self, id: Id, seconds: Seconds) {
+        let now = self.shard.now().wall;
+        let name = resource_id(id).to_string();
+        let window = Maintenance {
+            name: name.clone(),
+            selector: None,
+            resource_ids: [resource_id(id)].into(),
+            starts_at: now,
+            ends_at: now.plus(Millis::from_secs(seconds)),
+            reason: String::new(),
+        };
+        self.windows += 1;
+        let version = self.windows;
+        self.shard.apply(Command::AdoptMaintenance { name, version, window: Some(window) });
+    }
+
+    fn restart(&mut self, downtime: Millis) {
+        self.shard.0.restart(downtime).expect(IN_MEMORY);
+        self.checks.values_mut().for_each(Checks::forget_attempts);
+        self.leader.restart(&self.shard, self.shard.now());
+    }
+}
+
+impl Shard {
+    fn apply(&mut self, command: Command) -> Reply {
+        self.0.apply(command).expect(IN_MEMORY)
+    }
+
+    fn now(&self) -> Now {
+        Now { time: self.0.time(), wall: self.0.wall() }
+    }
+}
+
+impl Replica for Shard {
+    fn rules_version(&self) -> u32 {
+        self.0.rules_version()
+    }
+
+    fn shard_count(&self) -> u32 {
+        1
+    }
+
+    fn resource(&self, id: &ResourceId) -> Option<Arc<Resource>> {
+        self.0.resource(id)
+    }
+
+    fn unhealthy(&self, _: ShardId) -> Vec<Arc<Resource>> {
+        self.0.unhealthy()
+    }
+
+    fn recovered_at(&self) -> Option<ShardTime> {
+        None
+    }
+
+    fn confirmed_now(&self) -> Option<WallTime> {
+        Some(self.0.wall())
+    }
+}

@@ -1,0 +1,36 @@
+// Names and descriptions of faults, for a resource's page and its events.
+
+import type { EndedFault, Fault } from "../../api/schemas";
+import { formatValue, unitOf } from "../../base/format";
+
+type Identity = Pick<Fault, "code" | "subject">;
+
+/** The code of a failed check that reports no separate faults. */
+const CHECK = "check";
+
+export const ENDINGS: Record<EndedFault["ending"], string> = {
+  recovered: "Recovered",
+  removed: "Removed",
+  moved: "Moved",
+  no_data: "No data",
+  dismissed: "Dismissed",
+};
+
+export const faultName = ({ code, subject }: Identity): string => (subject ? `${code} of ${subject}` : code);
+
+/** Formats a value and its limit, such as "97.2 % (limit 95 %)". A threshold's code is its metric, which has the unit. */
+export function valueAndLimit({ code, value, limit }: Pick<Fault, "code" | "value" | "limit">): string {
+  if (value === null) return "";
+  const unit = unitOf(code);
+  return formatValue(value, unit) + (limit === null ? "" : ` (limit ${formatValue(limit, unit)})`);
+}
+
+/** Returns false if the health and its reason already say all that there is to say about the faults. */
+export const addsToReason = (faults: Pick<Fault, "code" | "measured">[]): boolean =>
+  faults.some(({ code, measured }) => code !== CHECK || !measured);
+
+/** Describes the endings in an event, except for the recovery of the check itself, which the new health shows. */
+export const describeEndings = (ended: (Identity & Pick<EndedFault, "ending">)[]): string[] =>
+  ended
+    .filter(({ code, ending }) => code !== CHECK || ending !== "recovered")
+    .map((fault) => `${ENDINGS[fault.ending]}: ${faultName(fault)}`);
