@@ -70,7 +70,8 @@ fn value(fault: &FaultView) -> String {
     }
     let Some(value) = fault.value else { return "-".to_owned() };
     match Unit::of_name(&fault.code) {
-        Some(unit) => unit.show(&[value]).concat(),
+        // Formatted with the limit, so that it is not rounded to that.
+        Some(unit) => unit.show(&[value, fault.limit.unwrap_or(value)]).swap_remove(0),
         None => ((value * 100.0).round() / 100.0).to_string(),
     }
 }
@@ -99,14 +100,14 @@ mod tests {
         let resource = json!({"resource_id": "host:db1",
             "faults": [
                 {"code": "disk_usage_percent", "subject": "/srv", "severity": "critical", "since": since,
-                    "value": 98.5, "text": "/srv is full", "measured": true},
+                    "value": 95.2, "limit": 95.0, "text": "/srv is full", "measured": true},
                 {"code": "raid", "severity": "warning", "since": since, "text": "degraded", "measured": false}],
             "ended_faults": [
                 {"code": "queue", "text": "too long", "ending": "no_data", "ended_at": "1970-01-01T00:10:00Z"}]});
         let expected = "
 Faults
   STATUS    CODE                SUBJECT  FOR  VALUE         TEXT
-  CRITICAL  disk_usage_percent  /srv     30m  98.5 %        /srv is full
+  CRITICAL  disk_usage_percent  /srv     30m  95.2 %        /srv is full
   WARNING   raid                -        30m  not measured  degraded
   A fault that is not measured ends after a day, or with `bellwether resource dismiss host:db1`.
 

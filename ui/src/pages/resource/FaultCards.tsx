@@ -14,9 +14,9 @@ import { addsToReason, ENDINGS, faultName, valueAndLimit } from "./faults";
 
 function Identity({ code, subject }: Pick<Fault, "code" | "subject">) {
   return (
-    <>
+    <span title={faultName({ code, subject })}>
       <code>{code}</code> {subject}
-    </>
+    </span>
   );
 }
 
@@ -75,7 +75,7 @@ const ENDED_COLUMNS: Column<EndedFault>[] = [
   { name: "Ended", cell: ({ ended_at }) => formatTimestamp(ended_at) },
   { name: "How", cell: ({ ending }) => ENDINGS[ending] },
   { name: "Fault", cell: Identity },
-  { name: "Description", kind: "wide", cell: ({ text }) => text },
+  { name: "Last state", kind: "wide", cell: ({ text }) => text },
   {
     name: "Duration",
     kind: "number",

@@ -2,9 +2,15 @@ import { expect, test } from "vitest";
 import { addsToReason, describeEndings, valueAndLimit } from "./faults";
 
 test("a value has the unit of its metric, and a limit only if there is one", () => {
-  expect(valueAndLimit({ code: "disk_usage_percent", value: 97.2, limit: 95 })).toBe("97.2 % (limit 95 %)");
-  expect(valueAndLimit({ code: "queue", value: 0, limit: null })).toBe("0");
-  expect(valueAndLimit({ code: "raid", value: null, limit: null })).toBe("");
+  expect(valueAndLimit({ code: "disk_usage_percent", value: 97.2, limit: 95, measured: true })).toBe(
+    "97.2 % (limit 95 %)",
+  );
+  expect(valueAndLimit({ code: "queue", value: 0, limit: null, measured: true })).toBe("0");
+  expect(valueAndLimit({ code: "raid", value: null, limit: null, measured: true })).toBe("");
+});
+
+test("the last value of a fault that is not measured does not look current", () => {
+  expect(valueAndLimit({ code: "queue", value: 12, limit: 10, measured: false })).toBe("Not measured");
 });
 
 test("a failed check alone needs no list of faults, unless it can be dismissed", () => {

@@ -19,7 +19,9 @@ export const ENDINGS: Record<EndedFault["ending"], string> = {
 export const faultName = ({ code, subject }: Identity): string => (subject ? `${code} of ${subject}` : code);
 
 /** Formats a value and its limit, such as "97.2 % (limit 95 %)". A threshold's code is its metric, which has the unit. */
-export function valueAndLimit({ code, value, limit }: Pick<Fault, "code" | "value" | "limit">): string {
+export function valueAndLimit(fault: Pick<Fault, "code" | "value" | "limit" | "measured">): string {
+  const { code, value, limit, measured } = fault;
+  if (!measured) return "Not measured";
   if (value === null) return "";
   const unit = unitOf(code);
   return formatValue(value, unit) + (limit === null ? "" : ` (limit ${formatValue(limit, unit)})`);

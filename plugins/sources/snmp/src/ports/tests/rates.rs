@@ -6,7 +6,7 @@ use super::*;
 async fn metrics_appear_with_the_second_reading() {
     let mut switch = Switch::with(&["a"]);
     for octets in [0, 750_000_000_u64] {
-        assert_eq!(switch.port("a").observation(false).metrics.iter().count(), 0);
+        assert!(switch.ports.all().all(|port| port.observation(false).metrics.iter().count() == 0));
         switch.set(HC_OCTETS, 1, octets);
         switch.set(HC_OUT_OCTETS, 1, octets * 2);
         switch.poll().await;
