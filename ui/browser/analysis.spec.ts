@@ -172,7 +172,9 @@ test("a disabled analysis is explained, and a selector hides the views that it f
   await page.getByLabel("Token").fill(node.newToken("--role", "viewer", "--selector", "team=shop", "shop"));
   await page.getByRole("button", { name: "Sign in with token" }).click();
   await expect(page.getByText("The analysis is disabled")).toBeVisible();
-  await expect(page.getByRole("navigation", { name: "Reports" })).toHaveText(/AnomaliesChangesDoctor(?!Scorecard)/);
+  await expect(page.getByRole("navigation", { name: "Reports" })).toHaveText(
+    /AnomaliesChangesDoctorNot in force(?!Scorecard)/,
+  );
   await page.goto(`${node.url}/ui/analysis/scorecard`);
   await expect(page.getByText("a token that has no selector")).toBeVisible();
   await page.goto(`${node.url}/ui/resources/service:shop`);

@@ -18,6 +18,7 @@ const PAGES = [
     "analysis",
     "analysis/changes",
     "analysis/doctor",
+    "analysis/not-in-force",
     "analysis/scorecard",
     "explore?expr=bellwether_resource_health",
   ],

@@ -82,6 +82,19 @@ impl Settings {
         }
     }
 
+    /// Addresses an alert of [`Self::self_alert`] to the team whose rule or receiver it is about. It stays with the
+    /// monitor's operators if the team's selector does not fix its labels.
+    pub(crate) fn for_team(&self, mut alert: DesiredAlert, scope: &Scope) -> DesiredAlert {
+        let mut own = alert.labels.clone();
+        own.retain(|name, _| !self.monitoring_labels.contains_key(name));
+        own.extend(self.owner_of(&Owned::Scoped(scope.clone())));
+        if !scope.is_all() && is_within(scope, &own) {
+            alert.labels = own;
+            alert.scope = scope.clone();
+        }
+        alert
+    }
+
     /// Returns the recipients of an alert with these labels.
     pub(crate) fn recipients_of(&self, labels: &Labels) -> Recipients {
         self.dispatch.recipients(labels).into_iter().map(|recipient| recipient.key).collect()

@@ -12,9 +12,7 @@ use std::{
 };
 
 pub use alertmanager::Alertmanager;
-use alerts::{
-    DesiredAlert, DispatchConfig, Labels, NAME, Objective, OwnProblem, Scope, labels, rules,
-};
+use alerts::{DesiredAlert, DispatchConfig, Labels, NAME, Objective, OwnProblem, labels, rules};
 pub use declared::{ALERTMANAGER_KEYS, KEYS};
 use history::{Alerting, Alertmanagers, FileFinder, LogStore};
 use model::{
@@ -23,8 +21,6 @@ use model::{
     kind::Table,
 };
 use receivers::{Http, Integration, Policy};
-
-use crate::Owned;
 
 const MAX_RETIRED: usize = 1_000;
 
@@ -242,19 +238,6 @@ impl Settings {
         let (annotations, generator_url) =
             (labels([("summary", summary)]), format!("{}/ui/cluster", self.external_url));
         DesiredAlert { labels: all, annotations, generator_url, subject, ..DesiredAlert::default() }
-    }
-
-    /// Addresses an alert of [`Self::self_alert`] to the team whose rule or receiver it is about. It stays with the
-    /// monitor's operators if the team's selector does not fix its labels.
-    pub(crate) fn for_team(&self, mut alert: DesiredAlert, scope: &Scope) -> DesiredAlert {
-        let mut own = alert.labels.clone();
-        own.retain(|name, _| !self.monitoring_labels.contains_key(name));
-        own.extend(self.owner_of(&Owned::Scoped(scope.clone())));
-        if !scope.is_all() && alerts::is_within(scope, &own) {
-            alert.labels = own;
-            alert.scope = scope.clone();
-        }
-        alert
     }
 
     /// Retains the removed integrations of `previous` that open incidents, so that those incidents can still be closed.
