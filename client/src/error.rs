@@ -178,7 +178,7 @@ fn source_of<'a>(error: &'a (dyn Error + 'static)) -> Option<&'a (dyn Error + 's
 
 /// Returns the miss if the error is local. "Host unreachable" counts as a failure, because the network reports a host
 /// that is down in the same way.
-fn local_miss(error: &io::Error) -> Option<Miss> {
+pub(crate) fn local_miss(error: &io::Error) -> Option<Miss> {
     match error.kind() {
         io::ErrorKind::NetworkUnreachable | io::ErrorKind::NetworkDown => {
             return Some(Miss::NoRoute);

@@ -58,6 +58,5 @@ pub async fn with_timeout<T>(
 
 /// Reads a file of at most `limit` bytes. Concurrent callers share one read.
 pub async fn read(path: &Path, limit: u64) -> Result<Vec<u8>, ProbeError> {
-    let content = READS.read(path, limit).await;
-    content.map(|found| found.to_vec()).map_err(|error| ProbeError::missed(Miss::Secret, &*error))
+    READS.read(path, limit).await.map(|found| found.to_vec())
 }

@@ -174,8 +174,10 @@ impl CheckSpec {
     /// Returns the first rules version ([`crate::health::RULES`]) whose nodes can read this check.
     #[must_use]
     pub fn readable_since(&self) -> u32 {
+        if let Some(rules) = self.addition_rules() {
+            return rules;
+        }
         match StoredCheck::from(self.clone()) {
-            _ if self.has_addition() => additions::ADDITION_RULES,
             _ if self.heartbeat().is_some() => HEARTBEAT_RULES,
             _ if self.feed().is_some() => FEED_RULES,
             StoredCheck::Document(_) => DOCUMENT_RULES,

@@ -128,8 +128,9 @@ pub enum Input {
     Still,
     /// The resource's root cause has recovered, but the resource has not.
     Alone,
-    /// A person dismissed the fault with this code and subject, which could not be measured.
-    Dismissed(String, Option<String>),
+    /// A person dismissed the fault with this code and subject, which could not be measured. The metrics are the last
+    /// ones, which the reason quotes.
+    Dismissed(String, Option<String>, Metrics),
 }
 
 /// A change of the reported status, or of the set of problems while the status stays the same.
@@ -349,8 +350,8 @@ impl Health {
                 let still = format!("did not recover with what it depends on: {}", self.reason);
                 self.reason = sanitize(&still);
             }
-            Input::Dismissed(code, subject) => {
-                self.dismiss(policy, now, (code, subject.as_deref()));
+            Input::Dismissed(code, subject, metrics) => {
+                self.dismiss(policy, now, (code, subject.as_deref()), metrics);
             }
         }
         let to = self.status();

@@ -154,11 +154,11 @@ impl ResourceSpec {
     /// Returns the first rules version ([`crate::health::RULES`]) whose nodes can read this spec.
     #[must_use]
     pub fn readable_since(&self) -> u32 {
+        if let Some(rules) = self.check.addition_rules() {
+            return rules;
+        }
         if self.skips_confirmation {
             return CONFIRM_RULES;
-        }
-        if self.check.has_addition() {
-            return crate::check::additions::ADDITION_RULES;
         }
         if !self.depends_on_any.is_empty() {
             return REDUNDANT_PARENT_RULES;

@@ -35,6 +35,12 @@ fn passed(second: u64) -> ProbeResult {
     conclude(Ok(Outcome::Passed { message: second.to_string() }), Metrics::default())
 }
 
+/// Asserts that the result is that of the run which began in this second.
+fn assert_passed(result: &ProbeResult, second: u64) {
+    let outcome = result.measured().map(|(outcome, _)| outcome);
+    assert_eq!(outcome, Some(&Outcome::Passed { message: second.to_string() }));
+}
+
 /// A check with an interval of 30 s on a connected agent.
 struct Fixture {
     check: Check,
@@ -102,7 +108,7 @@ impl Fixture {
 async fn every_slot_gets_one_run_with_or_without_requests() {
     let fixture = Fixture::start(Duration::ZERO);
     for second in [5, 35, 125, 155] {
-        assert_eq!(fixture.at(second).await.request(LIMIT).await, passed(second));
+        assert_passed(&fixture.at(second).await.request(LIMIT).await, second);
     }
     fixture.at(160).await.stop();
     fixture.at(300).await;
@@ -117,7 +123,7 @@ async fn every_slot_gets_one_run_with_or_without_requests() {
 async fn late_request_shares_the_run_in_progress() {
     let fixture = Fixture::start(Duration::from_secs(3));
     fixture.at(5).await.request(LIMIT).await;
-    assert_eq!(fixture.at(38).await.request(LIMIT).await, passed(37));
+    assert_passed(&fixture.at(38).await.request(LIMIT).await, 37);
     assert_eq!(*fixture.probe.starts.lock(), [5, 37]);
 }
 

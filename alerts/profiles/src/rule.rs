@@ -50,6 +50,8 @@ pub(crate) struct Rule {
     pub(crate) explained_by: Vec<String>,
     /// True for a plain selector. Exporters use NaN for "cannot be read", while that of a ratio means "idle".
     pub(crate) is_nan_missing: bool,
+    /// True if the query reads a range of samples, as a rate does.
+    pub(crate) has_window: bool,
     pub(crate) reason: Template,
     pub(crate) remedy: Option<String>,
 }
@@ -145,6 +147,7 @@ impl Rule {
             remedy: fields
                 .optional("remedy", |value| text(MAX_REASON)(&word(value)?.trim().into())),
             is_nan_missing: query.as_ref().is_some_and(is_selector),
+            has_window: query.as_ref().is_some_and(has_window),
             query: query?,
             reason: reason?,
         })
@@ -239,6 +242,10 @@ pub(crate) fn metric_names(query: &Query) -> BTreeSet<String> {
     let matchers = query.selectors().into_iter().flatten();
     let names = matchers.filter(|one| one.name == series::NAME);
     names.filter(|one| one.operator == series::Operator::Equal).map(|one| one.value).collect()
+}
+
+fn has_window(query: &Query) -> bool {
+    rules::with_stack(|| query.dependence().reach != Some(0))
 }
 
 fn subject(value: &Value) -> Result<Vec<String>, String> {

@@ -3,7 +3,8 @@
 //! A new fault that is as severe as the worst one notifies again, and lifts the acknowledgement. A less severe one must
 //! reach only those whom it would reach alone, so it gets an alert of its own; see `lesser.rs`.
 //!
-//! Invariant: a fault that is known, or that was known a moment ago, notifies no one.
+//! Invariant: a fault that is known, or that was known a moment ago, notifies no one, unless it would hide behind an
+//! acknowledgement that was not meant for it.
 
 mod lesser;
 
@@ -16,7 +17,7 @@ use model::{
 use serde::{Deserialize, Serialize};
 
 use super::{Dispatcher, assign::opens_incidents, identity::IMPROVEMENT_HOLD};
-use crate::{DispatchConfig, Fingerprint, Labels, Now, Quote, TimelineEvent};
+use crate::{Alert, DispatchConfig, Fingerprint, Labels, Now, Quote, TimelineEvent};
 
 /// Maximum number of new and of ended faults that one change adds to a timeline.
 const MAX_RECORDED: usize = 8;
@@ -39,8 +40,10 @@ pub struct OutageFaults {
 pub(crate) struct KnownFault {
     code: String,
     subject: Option<String>,
-    /// Its worst severity so far.
+    /// Its worst severity, unless an improvement has lasted.
     severity: Severity,
+    /// The time since which it has been less severe than that.
+    improved_at: Option<ShardTime>,
     /// The time since which it has not been open.
     ended_at: Option<ShardTime>,
     /// True if the alert for less severe faults reports it.
@@ -50,11 +53,43 @@ pub(crate) struct KnownFault {
 impl KnownFault {
     fn new(fault: &OpenFault) -> Self {
         let OpenFault { code, subject, severity, .. } = fault.clone();
-        Self { code, subject, severity, ended_at: None, is_lesser: false }
+        Self { code, subject, severity, improved_at: None, ended_at: None, is_lesser: false }
+    }
+
+    /// Returns true if the fault has become worse than it has lately been.
+    fn update_severity(&mut self, severity: Severity, now: Now) -> bool {
+        if self.improved_at.is_some_and(|at| now.time.since(at) >= IMPROVEMENT_HOLD) {
+            self.severity = Severity::Warning;
+        }
+        let is_worse = severity > self.severity;
+        self.severity = self.severity.max(severity);
+        self.improved_at = (severity < self.severity).then(|| self.improved_at.unwrap_or(now.time));
+        is_worse
+    }
+
+    fn is_critical_now(&self) -> bool {
+        self.severity == Severity::Critical && self.improved_at.is_none() && self.ended_at.is_none()
+    }
+
+    fn is_remembered(&self, now: Now) -> bool {
+        self.ended_at.is_none_or(|at| now.time.since(at) < IMPROVEMENT_HOLD)
     }
 
     fn is(&self, fault: &OpenFault) -> bool {
         (self.code.as_str(), self.subject.as_deref()) == fault.id()
+    }
+}
+
+impl Alert {
+    /// Forgets the faults that have ended or improved, which an acknowledgement that is given now does not cover.
+    pub(super) fn forget_past_faults(&mut self) {
+        let Some(known) = &mut self.faults else { return };
+        known.retain(|one| one.ended_at.is_none());
+        for one in known {
+            if one.improved_at.take().is_some() {
+                one.severity = Severity::Warning;
+            }
+        }
     }
 }
 
@@ -82,24 +117,27 @@ impl Dispatcher {
         let Some(alert) = self.alerts.get_mut(&id) else { return };
         // Version 0.4.0 stores no faults, so those of its alerts count as known.
         let Some(before) = alert.faults.clone().filter(|_| alert.is_firing()) else {
-            let known = Some(faults.open.iter().map(KnownFault::new).collect());
-            if std::mem::replace(&mut alert.faults, known) != alert.faults && alert.is_firing() {
-                self.dirty.alerts.insert(id);
-            }
-            return;
+            return self.start_tracking(id, faults, now);
         };
+        let is_acknowledged = alert.taken_by.is_some();
+        if was_acknowledged && !is_acknowledged {
+            // Its new level has lifted the acknowledgement, but a pager would ignore the known key.
+            self.with_new_fault.insert(id, true);
+        }
+        // Without the warnings beside it, a fault's recovery would have ended the alert and its acknowledgement.
+        let is_held_by_warnings =
+            is_acknowledged && !before.iter().any(KnownFault::is_critical_now);
         let mut known = before.clone();
-        known.retain(|one| one.ended_at.is_none_or(|at| now.time.since(at) < IMPROVEMENT_HOLD));
+        known.retain(|one| one.is_remembered(now));
         let ended = mark_ended(&mut known, faults, now);
         let mut severe = Vec::new();
         for fault in &faults.open {
             let is_worst = Some(fault.severity) == faults.worst();
             let is_new = if let Some(one) = known.iter_mut().find(|one| one.is(fault)) {
-                let is_worse = fault.severity > one.severity;
-                one.severity = one.severity.max(fault.severity);
-                one.ended_at = None;
+                let is_worse = one.update_severity(fault.severity, now);
+                let is_back = one.ended_at.take().is_some() && fault.severity == Severity::Critical;
                 one.is_lesser &= !is_worst;
-                is_worse && !has_worsened
+                is_worse && (is_acknowledged || !has_worsened) || is_back && is_held_by_warnings
             } else {
                 let is_lesser = fault.is_news && !is_worst && may_have_lesser && !has_worsened;
                 known.push(KnownFault { is_lesser, ..KnownFault::new(fault) });
@@ -120,9 +158,37 @@ impl Dispatcher {
         }
         for (number, fault) in severe.into_iter().take(MAX_RECORDED).enumerate() {
             let text = Quote::new(&fault.text);
-            let lifts_acknowledgement = number == 0 && was_acknowledged && !has_worsened;
+            let lifts_acknowledgement = number == 0 && is_acknowledged;
             let event = TimelineEvent::NewFault { text, lifts_acknowledgement };
             self.add_to_timelines([id], now, &event);
+        }
+    }
+
+    /// Records the faults of an alert that does not fire, or has none stored. Its receivers may still have its previous
+    /// outage open, and would take another fault for that one.
+    fn start_tracking(&mut self, id: Fingerprint, faults: &OutageFaults, now: Now) {
+        let Some(alert) = self.alerts.get_mut(&id) else { return };
+        let mut known: Vec<_> = faults.open.iter().map(KnownFault::new).collect();
+        let mut has_new = false;
+        if let Some((ended, mut earlier)) = alert.ended.zip(alert.faults.clone()) {
+            for one in &mut earlier {
+                one.ended_at.get_or_insert(ended.time);
+                one.is_lesser = false;
+            }
+            earlier.retain(|one| one.is_remembered(now));
+            has_new = faults.open.iter().any(|fault| {
+                let is_known =
+                    earlier.iter().any(|one| one.is(fault) && one.severity >= fault.severity);
+                fault.is_news && Some(fault.severity) == faults.worst() && !is_known
+            });
+            earlier.retain(|one| !faults.open.iter().any(|fault| one.is(fault)));
+            known.append(&mut earlier);
+        }
+        if alert.faults.replace(known) != alert.faults && alert.is_firing() {
+            self.dirty.alerts.insert(id);
+        }
+        if has_new {
+            self.page_again(id, false);
         }
     }
 

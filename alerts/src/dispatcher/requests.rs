@@ -171,6 +171,9 @@ impl Dispatcher {
                 .filter(|alert| alert.is_firing() && (by.is_some() || alert.taken_by.is_some()))
             {
                 (alert.taken_by, alert.taken_until) = (by.clone(), until);
+                if by.is_some() {
+                    alert.forget_past_faults();
+                }
                 changed.insert(*fingerprint);
             }
         }

@@ -145,12 +145,15 @@ impl<'a> AlertFilter<'a> {
         if states.iter().zip(self.wanted).any(|(is, wanted)| *is && !wanted) {
             return None;
         }
-        let mut receivers: Vec<&str> = self
-            .settings
-            .dispatch
-            .routes_of(&alert)
-            .map(|route| self.receiver_name(&route.receiver))
-            .collect();
+        let dispatch = &self.settings.dispatch;
+        // A copy exists only for the receivers that do not get the original.
+        let routes: Vec<_> = if alert.is_copy() {
+            dispatch.routes_of(&alert).collect()
+        } else {
+            dispatch.routing.matching(&alert.routing_labels()).collect()
+        };
+        let mut receivers: Vec<&str> =
+            routes.into_iter().map(|route| self.receiver_name(&route.receiver)).collect();
         // The number of other teams' receivers is hidden, too.
         if receivers.contains(&HIDDEN) {
             receivers.retain(|name| *name != HIDDEN);

@@ -15,15 +15,19 @@ use futures_util::{
     FutureExt,
     future::{BoxFuture, Shared, WeakShared},
 };
+use model::Miss;
 use parking_lot::Mutex;
 
-use crate::file_threads::{CHECK_FILE_THREADS, FileThreads};
+use crate::{
+    error::{ProbeError, local_miss},
+    file_threads::{CHECK_FILE_THREADS, FileThreads},
+};
 
 /// Number of pending reads at which abandoned ones are removed.
 const MAX_PENDING_READS: usize = 1_024;
 
 /// The contents of a file, or the error from reading it.
-pub(super) type Content = Result<Arc<[u8]>, Arc<str>>;
+pub(super) type Content = Result<Arc<[u8]>, ProbeError>;
 type ReadFuture = BoxFuture<'static, Content>;
 /// A path and its size limit in bytes.
 type ReadKey = (PathBuf, u64);
@@ -70,9 +74,12 @@ impl Reads {
         };
         let content = self.threads.run(&displayed, work).await;
         let content = content.unwrap_or_else(|join| Err(io::Error::other(join)));
-        content
-            .map(Arc::from)
-            .map_err(|error| Arc::from(format!("cannot read {displayed}: {error}")))
+        content.map(Arc::from).map_err(|error| {
+            // Without a free descriptor, nothing is wrong with the file, and another node can run the check.
+            let exhausted = local_miss(&error).filter(|miss| *miss == Miss::Resources);
+            let detail = format!("cannot read {displayed}: {error}");
+            ProbeError::missed(exhausted.unwrap_or(Miss::Secret), detail)
+        })
     }
 }
 
@@ -130,7 +137,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("token");
         std::fs::write(&path, "eleven char").unwrap();
-        let error = READS.read(&path, 10).await.unwrap_err();
+        let error = READS.read(&path, 10).await.unwrap_err().into_detail();
         assert!(error.ends_with("larger than 10 bytes"), "{error}");
     }
 }

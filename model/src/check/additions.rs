@@ -1,4 +1,4 @@
-//! The kinds, keys and values of checks that version 0.3.0 does not know.
+//! The kinds, keys and values of checks that version 0.3.0 or 0.4.0 does not know.
 //!
 //! Invariant: such a check is not stored while that version can lead its shard, because it would not run there, or would
 //! run without the key. `tests/tests/parallel/released/interface.rs` compares this list with that version's schema.
@@ -6,9 +6,10 @@
 use serde_json::Value;
 
 use super::CheckSpec;
+use crate::fault::FAULT_RULES;
 
-/// First rules version whose nodes know all that is listed here.
-pub(crate) const ADDITION_RULES: u32 = 8;
+/// First rules version whose nodes know the additions of version 0.4.0.
+const ADDITION_RULES: u32 = 8;
 const KINDS: [&str; 3] = ["inventory", "log", "profiles"];
 /// The keys that name a secret instead of a certificate or credentials file, as they appear in JSON text at any depth.
 const SECRET_KEYS: [&str; 7] = [
@@ -59,11 +60,25 @@ fn paths(kind: &str) -> &'static [&'static str] {
     }
 }
 
+/// Like [`paths`], for the additions that need [`FAULT_RULES`].
+fn later_paths(kind: &str) -> &'static [&'static str] {
+    match kind {
+        "snmp" => &["profiles.metrics.max|min"],
+        _ => &[],
+    }
+}
+
 impl CheckSpec {
-    pub(crate) fn has_addition(&self) -> bool {
-        KINDS.contains(&self.kind())
+    /// Returns the first rules version whose nodes know the check's additions, if it has any.
+    pub(crate) fn addition_rules(&self) -> Option<u32> {
+        let has_any = |paths: &[&str]| paths.iter().any(|path| has_path(&self.document(), path));
+        if has_any(later_paths(self.kind())) {
+            return Some(FAULT_RULES);
+        }
+        let has_addition = KINDS.contains(&self.kind())
             || SECRET_KEYS.iter().any(|key| self.document.contains(*key))
-            || paths(self.kind()).iter().any(|path| has_path(&self.document(), path))
+            || has_any(paths(self.kind()));
+        has_addition.then_some(ADDITION_RULES)
     }
 }
 

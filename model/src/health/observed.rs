@@ -276,7 +276,13 @@ impl Health {
     }
 
     /// Ends a fault that cannot be measured. Should its subject return with the fault, it opens again.
-    pub(super) fn dismiss(&mut self, policy: &Policy, now: ShardTime, id: (&str, Option<&str>)) {
+    pub(super) fn dismiss(
+        &mut self,
+        policy: &Policy,
+        now: ShardTime,
+        id: (&str, Option<&str>),
+        metrics: &Metrics,
+    ) {
         if let Some(state) = self.thresholds.get_mut(id.0).filter(|state| state.is_unmeasured()) {
             *state = ThresholdState::default();
         }
@@ -289,11 +295,11 @@ impl Health {
             return;
         }
         if self.seen.is_some() {
-            return self.evaluate_faults(policy, now, &Metrics::default(), Vec::new());
+            return self.evaluate_faults(policy, now, metrics, Vec::new());
         }
         let raw = self.raw_condition();
         self.beneath = self.flaps.settle(policy.flapping, now, raw);
-        self.reason = self.explain(policy, &Metrics::default(), raw, Vec::new());
+        self.reason = self.explain(policy, metrics, raw, Vec::new());
     }
 
     fn evaluate_faults(

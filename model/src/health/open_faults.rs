@@ -123,12 +123,16 @@ impl Resource {
         }
         let mut faults = self.state.faults.take().map(|faults| *faults).unwrap_or_default();
         let before = faults.identities();
+        let was_overdue = faults.is_overdue();
         let previous = std::mem::take(&mut faults.entries);
         let mut update =
             Update { resource: self, health: &self.state.health, now, previous, faults };
         update.dismissal(input);
         update.overdue(input);
         update.check(input);
+        for entry in update.faults.entries.iter_mut().filter(|it| it.origin == Origin::Check) {
+            entry.fault.is_news &= !was_overdue;
+        }
         update.thresholds();
         update.source();
         let faults = update.finish();
@@ -243,7 +247,7 @@ impl Update<'_> {
     }
 
     fn dismissal(&mut self, input: &Input) {
-        let Input::Dismissed(code, subject) = input else { return };
+        let Input::Dismissed(code, subject, _) = input else { return };
         let id = (code.as_str(), subject.as_deref());
         let dismissed: Vec<_> = self.previous.extract_if(.., |it| it.fault.id() == id).collect();
         for entry in dismissed {
@@ -255,7 +259,13 @@ impl Update<'_> {
         let is_job = self.resource.spec.check.ttl().is_some();
         if is_job && matches!(input, Input::Silent(_)) {
             let text = self.health.reason.clone();
-            let fault = OpenFault::new(OpenFault::OVERDUE, Severity::Critical, text, self.now);
+            let mut fault = OpenFault::new(OpenFault::OVERDUE, Severity::Critical, text, self.now);
+            // A job that fails and one that does not run have the same outage.
+            fault.is_news = !self.previous.iter().any(|entry| {
+                entry.is_open
+                    && entry.origin == Origin::Check
+                    && entry.fault.severity == Severity::Critical
+            });
             let now = self.now;
             for entry in self.found(Origin::Overdue, vec![fault], false) {
                 entry.open(now);

@@ -37,6 +37,7 @@ enum InputJson {
     Dismissed {
         code: String,
         subject: Option<String>,
+        metrics: Metrics,
     },
 }
 
@@ -67,7 +68,7 @@ impl From<Input> for InputJson {
             Input::Seen(observation) => Self::Seen { sighting: observation },
             Input::Still => Self::Still {},
             Input::Alone => Self::Alone {},
-            Input::Dismissed(code, subject) => Self::Dismissed { code, subject },
+            Input::Dismissed(code, subject, metrics) => Self::Dismissed { code, subject, metrics },
         }
     }
 }
@@ -91,7 +92,9 @@ impl From<InputJson> for Input {
             InputJson::Seen { sighting: observation } => Self::Seen(observation),
             InputJson::Still {} => Self::Still,
             InputJson::Alone {} => Self::Alone,
-            InputJson::Dismissed { code, subject } => Self::Dismissed(code, subject),
+            InputJson::Dismissed { code, subject, metrics } => {
+                Self::Dismissed(code, subject, metrics)
+            }
         }
     }
 }

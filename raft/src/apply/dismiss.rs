@@ -14,6 +14,7 @@ pub(super) fn apply(context: &mut Context<'_>, dismissal: &Dismissal) -> Reply {
     else {
         return Reply::Rejected(Rejection::NotFound);
     };
-    events::evaluate(context, (*row).clone(), Input::Dismissed(code.clone(), subject.clone()));
+    let input = Input::Dismissed(code.clone(), subject.clone(), row.state.metrics.clone());
+    events::evaluate(context, (*row).clone(), input);
     Reply::Done
 }

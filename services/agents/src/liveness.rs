@@ -16,12 +16,13 @@ use tokio::time::Instant;
 use crate::{
     Hub,
     directory::{Connection, Standing},
+    legacy_text,
     registry::is_host_of,
 };
 
-/// Records are dated by the cluster's clock, but checks of certificates use the agent's.
+/// Records are dated by the cluster's clock, but the other programs of the machine use the agent's.
 const MAX_CLOCK_OFFSET_MS: u64 = 30_000;
-const SILENT_SINCE: &str = "silent since ";
+const LAST_HEARD: &str = "last_heard_timestamp_seconds";
 const NOT_RECONNECTED: &str = "; it has not reconnected since its node failed or stopped";
 
 /// The `agent` check kind.
@@ -48,6 +49,7 @@ resources:
         Metric::new("clock_offset_ms", "ms", "The agent's clock minus the cluster's."),
         Metric::new("spool_bytes", "bytes", "Size of the backlog on the agent's disk."),
         Metric::new("dropped_records", "", "Records that the agent lost or the node rejected."),
+        Metric::new(LAST_HEARD, "s", "The last contact with a silent agent, since 1970."),
     ]);
     const RUNS_ON_AGENTS: bool = false;
 }
@@ -116,15 +118,18 @@ impl LivenessProbe {
             Standing::Reconnecting(_) => None,
             Standing::Silent(last_heard) => last_heard,
         };
+        let mut metrics = Metrics::default();
         let reason = if hub.registry.is_enrolled(agent) {
             let since = last_heard.or_else(|| row.as_deref().map(last_known_alive));
+            let since = since.unwrap_or_else(|| hub.shards.now());
+            metrics.set(LAST_HEARD, since.0 as f64 / 1e3);
             let has_lost_its_node = hub.directory.lock().has_lost_its_node(agent);
             let note = if has_lost_its_node { NOT_RECONNECTED } else { "" };
-            format!("{SILENT_SINCE}{}{note}", since.unwrap_or_else(|| hub.shards.now()))
+            format!("silent since {since}{note}")
         } else {
             format!("revoked or never enrolled; enrol the agent, or delete {}", self.id)
         };
-        conclude(Ok(Outcome::critical(reason)), Metrics::default())
+        conclude(Ok(Outcome::critical(reason)), metrics)
     }
 }
 
@@ -134,13 +139,12 @@ impl Probe for LivenessProbe {
     }
 }
 
-/// Returns the time that the previous result names, so that it survives restarts, or else the time of that result.
+/// Returns the time that the previous result has, so that it survives restarts, or else the time of that result.
 fn last_known_alive(row: &Resource) -> WallTime {
-    let previous = row.state.health.last_result().unwrap_or_default();
-    let named = previous
-        .split_once(SILENT_SINCE)
-        .and_then(|(_, rest)| WallTime::parse_rfc3339(rest.split_inclusive('Z').next()?));
-    named.unwrap_or(row.state.last_updated)
+    let stored = row.state.metrics.get(LAST_HEARD);
+    let stored = stored.map(|seconds| WallTime((seconds * 1e3).round() as i64));
+    let named = || legacy_text::silent_since(&row.state.health.last_result()?);
+    stored.or_else(named).unwrap_or(row.state.last_updated)
 }
 
 fn outcome_of(connection: &Connection) -> Outcome {

@@ -1,7 +1,7 @@
 //! Built-in health alerts, which need no rule. A resource has at most two: an outage alert for its owner, and an
 //! "unchecked" alert for the monitor's operators, of which its owner gets a copy.
 //!
-//! Invariant: neither is resolved until the resource is healthy or removed.
+//! Invariant: neither is resolved until the resource is healthy or removed, or a person has dismissed its faults.
 
 mod blindness;
 mod causes;
@@ -27,6 +27,7 @@ use model::{
     HealthStatus, Millis, Miss, Owner, Resource, ResourceId, ResourceSpec, ResourceType, Sequence,
     ShardId, ShardTime,
     agent::{agent_id, host_id},
+    fault::Ending,
 };
 pub(crate) use redaction::prepare_for_receiver;
 use representatives::{RecipientCache, Selection};
@@ -141,7 +142,7 @@ impl HealthAlerts {
             for id in others.map(|(id, _)| id).collect::<Vec<_>>() {
                 continue_or_resolve(dispatcher, id, resources, now);
             }
-            let unhealthy = rows.iter().filter(|row| !has_recovered(row));
+            let unhealthy = rows.iter().filter(|row| !has_recovered(row) && !is_dismissed(row));
             let unhealthy: BTreeSet<_> = unhealthy.map(|row| row.id().as_str()).collect();
             dispatcher.withhold_resolved(&origin, |resource| unhealthy.contains(resource));
         }
@@ -191,6 +192,13 @@ fn outage_level(row: &Resource) -> Option<Level> {
 
 fn has_recovered(row: &Resource) -> bool {
     row.state.health.beneath() == HealthStatus::Healthy
+}
+
+/// Returns true if a person has dismissed the last fault of a resource that cannot be checked.
+fn is_dismissed(row: &Resource) -> bool {
+    row.state.health.beneath() == HealthStatus::Unknown
+        && row.ended_faults().last().is_some_and(|ended| ended.how == Ending::Dismissed)
+        && row.faults().is_empty()
 }
 
 /// True if the resource is UNKNOWN because the monitor failed to check it. Excludes push checks, which are normally
@@ -415,7 +423,8 @@ fn continue_or_resolve(
     let Some(alert) = dispatcher.alert(id) else { return };
     let row =
         ResourceId::new(alert.label("resource_id")).ok().and_then(|id| (resources.lookup)(&id));
-    let unhealthy = row.as_ref().filter(|row| !has_recovered(row));
+    let is_over = |row: &Resource| has_recovered(row) || alert.is_outage() && is_dismissed(row);
+    let unhealthy = row.as_ref().filter(|row| !is_over(row));
     let Some(row) = unhealthy.filter(|row| alert.is_firing() || stays_pending(alert, row, now))
     else {
         let (annotations, is_removed) = text::ending(alert, row.as_deref(), now.wall);

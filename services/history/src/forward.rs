@@ -27,7 +27,7 @@ use crate::{
 pub(crate) use bisection::{Bisection, Splits};
 pub(crate) use deliver::RemoteWriter;
 pub(crate) use messages::Messages;
-pub(crate) use request::{SendOutcome, WriteRequest};
+pub(crate) use request::{Rejection, SendOutcome, WriteRequest};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Time to wait for an unreachable node that may have entries missing from this one.

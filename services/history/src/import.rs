@@ -138,8 +138,8 @@ impl History {
             sent += message.entries() as u64;
             rejection = rejection.or(self.0.relay_body(receiver, message.body()).await?);
         }
-        if let Some(response) = rejection {
-            admission.reject(sent, STORE_REJECTS, || response);
+        if let Some(rejection) = rejection {
+            admission.reject(sent, STORE_REJECTS, || rejection.reason);
             return Ok(false);
         }
         for probe in probes {

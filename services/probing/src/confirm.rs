@@ -94,13 +94,18 @@ impl ConfirmedProbe {
             if !attempt.may_depend_on_node() {
                 return (previous, local);
             }
+            let was_reached = matches!(previous, State::Reached);
             if let State::Down { tried, turn } = previous
                 && attempt.side() == Side::Either
             {
                 let result = with_note(local, &tried_from(&tried));
                 return (State::Down { tried, turn: turn + 1 }, result);
             }
-            if !evidence.untried(peers).is_empty() && peers.defers_confirmation(began.elapsed()) {
+            // Behind a balancer, the attempts of others could use up the turns of the dead backends, so that this node
+            // would never see two failures in a row.
+            let is_relapse = was_reached && evidence.has_failed_elsewhere();
+            let defers = is_relapse || peers.is_out_of_time(began.elapsed());
+            if defers && peers.tolerates_a_failure() && !evidence.untried(peers).is_empty() {
                 return (State::Suspect, local);
             }
         }

@@ -7,9 +7,12 @@ use std::sync::Arc;
 use actors::BuildProbe;
 use futures_util::future::{BoxFuture, FutureExt};
 use kit::{Probe, ProbeResult};
-use model::{Kinds, Outcome, ResourceId, ResourceSpec};
+use model::{Kinds, Millis, Outcome, ResourceId, ResourceSpec, Severity, observation::Fault};
 use raft::Shards;
 use tokio::time::Instant;
+
+/// The code of the fault, whose subject is the metric.
+const MISSING_METRIC: &str = "missing_metric";
 
 /// Adds the rule to the probes of the checks that have such a threshold, wherever they run.
 pub(crate) fn require_metrics(build: BuildProbe, shards: Shards, kinds: Kinds) -> BuildProbe {
@@ -45,29 +48,49 @@ impl Probe for RequiringProbe {
         async move {
             let result = self.check.with_peers(local).await;
             let Some(row) = self.shards.local_resource(&self.id) else { return result };
-            require(
-                result,
-                custom_metrics(self.kinds, &row.spec)
-                    .filter(|metric| row.state.health.has_measured(metric)),
-            )
+            // A metric that was beyond its limit keeps that fault, and must not page again.
+            let faults = row.faults();
+            let is_expected = |metric: &&str| {
+                row.state.health.has_measured(metric)
+                    && faults.iter().all(|fault| fault.code != *metric)
+            };
+            require(result, custom_metrics(self.kinds, &row.spec).filter(is_expected))
         }
         .boxed()
     }
 }
 
 fn require<'a>(mut result: ProbeResult, expected: impl Iterator<Item = &'a str>) -> ProbeResult {
-    if let ProbeResult::Concluded { outcome, metrics }
-    | ProbeResult::Diagnosed { outcome, metrics, .. } = &mut result
-    {
-        let missing: Vec<_> = expected.filter(|metric| metrics.get(metric).is_none()).collect();
-        if outcome.is_passed() && !missing.is_empty() {
-            let reason = format!(
-                "not measured any more: {}; remove the threshold if that is intended",
-                missing.join(", ")
-            );
-            *outcome = Outcome::warning(reason).sanitized();
-        }
+    let (ProbeResult::Concluded { outcome, metrics }
+    | ProbeResult::Diagnosed { outcome, metrics, .. }) = &mut result
+    else {
+        return result;
+    };
+    let missing: Vec<_> = expected.filter(|metric| metrics.get(metric).is_none()).collect();
+    if missing.is_empty() {
+        return result;
     }
+    let note = format!(
+        "not measured any more: {}; remove the threshold if that is intended",
+        missing.join(", ")
+    );
+    let reason = match &*outcome {
+        Outcome::Passed { .. } => note,
+        Outcome::Failed { severity: Severity::Warning, reason } => {
+            let faults = &mut metrics.facts_mut().faults;
+            if faults.is_empty() {
+                faults.push(Fault::new(Fault::CHECK, reason).warning(Millis(0)));
+            }
+            format!("{reason}; {note}")
+        }
+        // A target that is down has no metrics.
+        Outcome::Failed { .. } => return result,
+    };
+    *outcome = Outcome::warning(reason).sanitized();
+    metrics.facts_mut().faults.extend(missing.into_iter().map(|metric| {
+        let reason = format!("{metric} is not measured any more");
+        Fault::new(MISSING_METRIC, reason).about(metric).warning(Millis(0))
+    }));
     result
 }
 
@@ -78,15 +101,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_missing_metric_fails_only_a_check_that_has_passed() {
+    fn a_missing_metric_is_a_fault_unless_the_target_is_down() {
         let result = |outcome| kit::conclude(Ok(outcome), Metrics::default().with("workers", 3.0));
         let gone = "not measured any more: queue; remove the threshold if that is intended";
         for (outcome, metric, expected) in [
             (Outcome::passed(), "workers", Outcome::passed()),
             (Outcome::passed(), "queue", Outcome::warning(gone)),
+            (Outcome::warning("slow"), "queue", Outcome::warning(format!("slow; {gone}"))),
             (Outcome::critical("down"), "queue", Outcome::critical("down")),
         ] {
-            assert_eq!(require(result(outcome), [metric].into_iter()), result(expected));
+            let result = require(result(outcome), [metric].into_iter());
+            let (outcome, metrics) = result.measured().unwrap();
+            assert_eq!(*outcome, expected);
+            let is_fault = metrics.facts().faults.iter().any(|it| it.subject() == Some("queue"));
+            let is_warning =
+                matches!(expected, Outcome::Failed { severity: Severity::Warning, .. });
+            assert_eq!(is_fault, is_warning);
         }
     }
 }

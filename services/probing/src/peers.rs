@@ -60,9 +60,11 @@ pub(crate) trait Peers: Send + Sync + 'static {
     /// Runs the check on another node with its full timeout. Returns `None` if that node cannot be asked.
     fn check(&self, node: NodeId) -> BoxFuture<'_, Option<ProbeResult>>;
 
-    /// Returns true if a failure after a check that took this long must be confirmed in the next slot: a second attempt
-    /// would overrun this one, and one failure does not change the health.
-    fn defers_confirmation(&self, elapsed: Duration) -> bool;
+    /// Returns true if a second attempt would overrun the slot, after a check that took this long.
+    fn is_out_of_time(&self, elapsed: Duration) -> bool;
+
+    /// Returns true if one failure does not change the health, so that it can be confirmed in the next slot.
+    fn tolerates_a_failure(&self) -> bool;
 }
 
 /// Returns true if any node may run a check in place of its leader.
@@ -150,11 +152,16 @@ impl Peers for Members {
         .boxed()
     }
 
-    fn defers_confirmation(&self, elapsed: Duration) -> bool {
+    fn is_out_of_time(&self, elapsed: Duration) -> bool {
+        self.shards.local_resource(&self.id).is_some_and(|row| {
+            elapsed + row.spec.timeout.as_duration() > row.spec.interval.as_duration()
+        })
+    }
+
+    fn tolerates_a_failure(&self) -> bool {
         self.shards.local_resource(&self.id).is_some_and(|row| {
             let spec = &row.spec;
-            elapsed + spec.timeout.as_duration() > spec.interval.as_duration()
-                && spec.policy.failures > 1
+            spec.policy.failures > 1
                 && row.state.health.is_steady_with(
                     &spec.policy,
                     &Outcome::passed(),

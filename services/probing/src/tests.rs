@@ -56,6 +56,8 @@ struct Cluster {
     nodes: Arc<Mutex<Vec<Sees>>>,
     attempts: Arc<Mutex<usize>>,
     defers: bool,
+    /// True if the latest result was a failure, so that the next would change the health.
+    is_failing: Arc<Mutex<bool>>,
     /// For each backend in turn, true if it is up.
     backends: Arc<Mutex<VecDeque<bool>>>,
 }
@@ -118,8 +120,12 @@ impl Peers for Cluster {
         .boxed()
     }
 
-    fn defers_confirmation(&self, _: Duration) -> bool {
+    fn is_out_of_time(&self, _: Duration) -> bool {
         self.defers
+    }
+
+    fn tolerates_a_failure(&self) -> bool {
+        !*self.is_failing.lock()
     }
 }
 
@@ -128,7 +134,9 @@ impl Cluster {
         *self.nodes.lock() = nodes.to_vec();
         *self.attempts.lock() = 0;
         let local = self.check(NodeId(0)).map(Option::unwrap).boxed();
-        outcome_of(&probe.with_peers(local).await).cloned()
+        let outcome = outcome_of(&probe.with_peers(local).await).cloned();
+        *self.is_failing.lock() = outcome.as_ref().is_some_and(|outcome| !outcome.is_passed());
+        outcome
     }
 }
 

@@ -21,7 +21,8 @@ const WAITS: [Seconds; 10] = [0, 0, 0, 10, 20, 40, 70, 130, 200, 420];
 type Theme = fn(&mut Generator) -> Vec<Operation>;
 
 /// The themes besides faults, each with its weight.
-const THEMES: [(Theme, usize); 10] = [
+const THEMES: [(Theme, usize); 11] = [
+    (Generator::relapse, 2),
     (Generator::acknowledgement, 3),
     (Generator::vanishing, 2),
     (Generator::mute, 2),
@@ -149,6 +150,24 @@ impl Generator {
 
     fn acknowledgement(&mut self) -> Vec<Operation> {
         vec![Operation::On(self.resource(), Event::Acknowledge)]
+    }
+
+    /// A critical fault ends or improves and comes back, with an acknowledgement before or in between.
+    fn relapse(&mut self) -> Vec<Operation> {
+        let id = self.resource();
+        let part = self.pick(id.0.parts());
+        let outage = Operation::On(id, Event::Fault(part, Severity::Critical));
+        let relief = self.pick(&[Event::Recovery(part), Event::Fault(part, Severity::Warning)]);
+        let mut operations = vec![
+            outage,
+            Operation::Wait(70),
+            Operation::On(id, relief),
+            Operation::Wait(self.pick(&[40, 70, 430])),
+            outage,
+            Operation::Wait(100),
+        ];
+        operations.insert(self.pick(&[2, 4]), Operation::On(id, Event::Acknowledge));
+        operations
     }
 
     fn vanishing(&mut self) -> Vec<Operation> {

@@ -18,6 +18,8 @@ use inboxes::Inboxes;
 const LAG: Seconds = 60;
 /// Time for which an improved outage stays with the receivers that were paged for it.
 const IMPROVEMENT_HOLD: Seconds = 300;
+/// The longest delay before a failed notification is retried.
+const MAX_BACKOFF: Seconds = 60;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Rule {

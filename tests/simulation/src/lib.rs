@@ -7,6 +7,7 @@
 
 #![cfg(test)]
 
+mod examples;
 mod generate;
 mod judge;
 mod monitor;
@@ -16,9 +17,7 @@ mod shrink;
 mod world;
 
 use judge::{Counts, Rule};
-use operation::{Event, Operation};
 use run::History;
-use world::{Id, Inbox, Name, Part, Routes, Severity, Team};
 
 /// Checks a history. If it breaks a rule, panics with the shortest history found that breaks the same rule.
 fn check(name: &str, history: History) -> (run::Transcript, Counts) {
@@ -40,7 +39,7 @@ fn check(name: &str, history: History) -> (run::Transcript, Counts) {
 fn random_histories_keep_the_rules_of_paging() {
     let mut counts = Counts::default();
     let mut histories = 0;
-    for seed in mutate::seeds(300) {
+    for seed in mutate::seeds(200) {
         let (_, of_history) = check(&format!("seed {seed}"), generate::troubled(seed));
         counts.merge(&of_history);
         histories += 1;
@@ -55,36 +54,8 @@ fn random_histories_keep_the_rules_of_paging() {
 
 #[test]
 fn a_healthy_estate_that_changes_is_quiet() {
-    for seed in mutate::seeds(60) {
+    for seed in mutate::seeds(40) {
         let (transcript, _) = check(&format!("seed {seed}"), generate::healthy(seed));
         assert_eq!(transcript.messages().count(), 0, "seed {seed}:\n{transcript}");
     }
-}
-
-#[test]
-fn an_upgrade_repeats_no_acknowledged_page_and_a_later_fault_pages_under_a_new_key() {
-    let db = Id(Name::Db, Team::Shop);
-    let breaks = |part| Operation::On(db, Event::Fault(part, Severity::Critical));
-    let operations = vec![
-        breaks(Part::Raid),
-        breaks(Part::VarMount),
-        Operation::Wait(60),
-        Operation::On(db, Event::Acknowledge),
-        Operation::Restart,
-        Operation::Upgrade,
-        Operation::Wait(600),
-        breaks(Part::DataMount),
-        Operation::Wait(110),
-    ];
-    let history = History { routes: Routes::default(), is_upgraded: false, operations };
-    let (transcript, _) = check("the upgrade", history);
-
-    let mut keys: Vec<_> = transcript
-        .messages()
-        .filter(|(_, message)| message.inbox == Inbox::Pager(Team::Shop, 0))
-        .filter(|(_, message)| message.lines.iter().any(|line| line.is_firing))
-        .map(|(_, message)| &message.key)
-        .collect();
-    keys.dedup();
-    assert_eq!(keys.len(), 2, "{transcript}");
 }

@@ -110,7 +110,9 @@ impl Event {
             Self::Sighted => target.is_blind,
             // Version 0.4.0 takes a vanished mount for a recovered one.
             Self::Vanish(part) => {
-                world.is_upgraded() && target.is_watched() && presence(part) == Presence::Present
+                world.are_faults_tracked()
+                    && target.is_watched()
+                    && presence(part) == Presence::Present
             }
             Self::Return(part) => presence(part) != Presence::Present,
             Self::Dismiss(part) => target.is_declared && presence(part) == Presence::Vanished,

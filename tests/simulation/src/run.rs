@@ -11,7 +11,7 @@ use crate::{
 
 /// Time for the first checks, and at the end for the last resolved notifications.
 const WARM_UP: Seconds = 20;
-const WIND_DOWN: Seconds = 600;
+const WIND_DOWN: Seconds = 900;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct History {
@@ -114,6 +114,7 @@ impl Run {
             self.wait(operation.duration())?;
         }
         self.world.heal();
+        self.judge.observe_requests(&self.world);
         self.transcript.0.push((self.world.now, Entry::Healed));
         let end = self.world.now + WIND_DOWN;
         self.wait(WARM_UP)?;

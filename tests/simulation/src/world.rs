@@ -133,6 +133,7 @@ pub(crate) struct World {
     pub(crate) upgraded_at: Option<Seconds>,
     /// True if the alerting leader will crash after its next message, before it has stored the outcome.
     pub(crate) is_crash_due: bool,
+    pub(crate) crashed_at: Seconds,
 }
 
 /// A message as its receiver sees it.
@@ -247,11 +248,17 @@ impl World {
             losses: BTreeMap::new(),
             upgraded_at: is_upgraded.then_some(0),
             is_crash_due: false,
+            crashed_at: 0,
         }
     }
 
     pub(crate) fn is_upgraded(&self) -> bool {
         self.upgraded_at.is_some()
+    }
+
+    /// Version 0.4.0 does not tell the faults of a resource apart, so that begins with the first result after it.
+    pub(crate) fn are_faults_tracked(&self) -> bool {
+        self.upgraded_at.is_some_and(|at| self.now > at + TICK)
     }
 
     pub(crate) fn target_mut(&mut self, id: Id) -> &mut Target {

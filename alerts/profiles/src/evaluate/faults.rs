@@ -26,8 +26,8 @@ const REFUSED_FOR: Millis = Millis::from_secs(60);
 const MAX_SUBJECTS: usize = 10;
 /// The time within which this node learns that a shard has opened a fault.
 const REPLICATION_DELAY: Millis = Millis::from_secs(10);
-/// The time for which a removal is reported, so that it reaches the shard despite an election.
-const REMOVAL_NOTICE: Millis = Millis::from_secs(180);
+/// The time for which an ending is reported, so that it reaches the shard despite an election.
+const ENDING_NOTICE: Millis = Millis::from_secs(180);
 
 /// A fault that is being reported.
 #[derive(Debug, Clone)]
@@ -44,7 +44,7 @@ pub(super) struct Held {
 enum State {
     Measured,
     Unmeasured { since: WallTime },
-    Removed { at: WallTime },
+    Ended { at: WallTime },
 }
 
 impl Held {
@@ -63,7 +63,7 @@ impl Held {
     }
 
     pub(super) fn is_of(&self, rule: &Rule) -> bool {
-        !self.is_removed() && rule.conditions.iter().any(|one| one.fault == *self.fault.name)
+        !self.has_ended() && rule.conditions.iter().any(|one| one.fault == *self.fault.name)
     }
 
     /// True for the outage of a product that serves its own metrics.
@@ -75,8 +75,8 @@ impl Held {
         &*self.fault.name == code && self.subject() == subject
     }
 
-    fn is_removed(&self) -> bool {
-        matches!(self.state, State::Removed { .. })
+    fn has_ended(&self) -> bool {
+        matches!(self.state, State::Ended { .. })
     }
 
     /// Without a step, it keeps its timer and has no effect.
@@ -91,7 +91,7 @@ impl Held {
     fn unmeasured_since(&self) -> Option<WallTime> {
         match self.state {
             State::Unmeasured { since } => Some(since),
-            State::Measured | State::Removed { .. } => None,
+            State::Measured | State::Ended { .. } => None,
         }
     }
 }
@@ -129,16 +129,20 @@ impl<'a> Review<'a> {
                 continue;
             }
             match reading.evidence(held.subject()) {
-                Evidence::Result => {}
-                Evidence::Ignored => self.remove(held),
+                Evidence::Result => self.end(held, Ending::Recovered),
+                Evidence::Ignored => self.end(held, Ending::Removed),
                 Evidence::Input | Evidence::None if is_incomplete => {
                     self.hold(held, step_of(rule, held));
                 }
-                Evidence::Input => {}
-                Evidence::None if self.has_lost_target(held) => self.remove(held),
-                Evidence::None if rule.is_empty_result_evidence() => {}
-                Evidence::None if has_left(rule, reading, held) => self.remove(held),
-                Evidence::None => self.hold_while_open(held, step_of(rule, held)),
+                Evidence::Input => self.end(held, Ending::Recovered),
+                Evidence::None if self.has_lost_target(held) => self.end(held, Ending::Removed),
+                Evidence::None if rule.is_empty_result_evidence() => {
+                    self.end(held, Ending::Recovered);
+                }
+                Evidence::None if has_left(rule, reading, held) => self.end(held, Ending::Removed),
+                Evidence::Unreadable | Evidence::None => {
+                    self.hold_while_open(held, step_of(rule, held));
+                }
             }
         }
     }
@@ -174,20 +178,24 @@ impl<'a> Review<'a> {
     }
 
     /// Returns the faults. Those of other rules than `enabled` end as removed.
-    pub(super) fn finish(mut self, enabled: &[&Rule]) -> Vec<Held> {
+    pub(super) fn finish(mut self, enabled: &[&Rule], has_gap: bool) -> Vec<Held> {
         let now = self.context.inputs.at;
         for held in self.previous {
-            if let State::Removed { at } = held.state {
+            if let State::Ended { at } = held.state {
                 let is_back =
                     self.faults.iter().any(|new| new.is(&held.fault.name, held.subject()));
-                if !is_back && now.since(at) < REMOVAL_NOTICE {
+                if !is_back && now.since(at) < ENDING_NOTICE {
                     self.faults.push(held.clone());
                 }
             } else if rule::is_code(&held.fault.name)
                 && !enabled.iter().any(|rule| held.is_of(rule))
             {
-                self.remove(held);
+                self.end(held, Ending::Removed);
             }
+        }
+        // The shard takes the absence of a fault for its recovery, except while the resource is UNKNOWN.
+        if !has_gap {
+            self.faults.retain(|held| held.fault.ending() != Some(Ending::Recovered));
         }
         self.faults
     }
@@ -280,11 +288,11 @@ impl<'a> Review<'a> {
         }
     }
 
-    fn remove(&mut self, held: &Held) {
+    fn end(&mut self, held: &Held, how: Ending) {
         if self.is_open(&held.fault) {
             let fault = new_fault(&held.fault.name, held.subject(), &held.fault.reason);
-            let state = State::Removed { at: self.context.inputs.at };
-            self.faults.push(Held { state, ..Held::new(fault.ended(Ending::Removed)) });
+            let state = State::Ended { at: self.context.inputs.at };
+            self.faults.push(Held { state, ..Held::new(fault.ended(how)) });
         }
     }
 

@@ -190,7 +190,7 @@ impl Judge<'_> {
             }
         }
         let critical_after = review.critical_after;
-        let faults = review.finish(&enabled);
+        let faults = review.finish(&enabled, missing.is_some());
         Assessment { faults, missing, not_monitored: not_monitored(&without_input), critical_after }
     }
 }

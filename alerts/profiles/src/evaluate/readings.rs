@@ -44,6 +44,8 @@ pub(super) enum Evidence {
     None,
     /// The rule has its input, but no result.
     Input,
+    /// Its value is NaN, as for a volume that reports a size of 0.
+    Unreadable,
     /// An override leaves out its series.
     Ignored,
     Result,
@@ -121,7 +123,9 @@ impl Reading {
             self.record(&subject, Evidence::Ignored);
             return;
         }
-        self.record(&subject, Evidence::Result);
+        // A ratio of rates is NaN while a service is idle, which does end its errors.
+        let is_unreadable = value(series).is_nan() && !rule.has_window;
+        self.record(&subject, if is_unreadable { Evidence::Unreadable } else { Evidence::Result });
         let Some((condition, excess)) = violation else { return };
         let breach = Breach { worst: series.clone(), condition, excess, latest_condition: None };
         if self.breaches.get(&subject).is_none_or(|known| breach.order(known).is_lt()) {

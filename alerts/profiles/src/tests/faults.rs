@@ -106,11 +106,36 @@ fn a_dismissed_or_pending_fault_of_a_vanished_subject_is_dropped() {
     world.run(8, &[(LOGS, STALE)]);
     assert_eq!(world.faults(SERVER), ["full /data?"]);
 
-    tell_shard(&mut world, &Input::Dismissed("full".into(), Some("/data".into())));
+    tell_shard(
+        &mut world,
+        &Input::Dismissed("full".into(), Some("/data".into()), model::Metrics::default()),
+    );
     world.run(2, &[]);
     assert_eq!(status(&world), Healthy);
     assert_eq!(world.row(SERVER).report.observation.faults, []);
     assert_eq!(world.endings(SERVER), [Ending::Dismissed]);
+}
+
+#[test]
+fn a_ratio_of_gauges_that_turns_into_nan_is_no_recovery() {
+    let mut rule = volume_rule();
+    rule["expr"] = "mq_volume * mq_volume / mq_volume".into();
+    let mut world = with_rule(&rule, &[(DATA, 99.0), (LOGS, 0.0)]);
+    world.run(8, &[(DATA, 0.0)]);
+    assert_eq!(world.faults(SERVER), ["full /data?"]);
+    world.run(1, &[(DATA, 10.0)]);
+    assert_eq!(world.endings(SERVER), [Ending::Recovered]);
+}
+
+#[test]
+fn a_measured_recovery_counts_while_another_rule_has_no_data() {
+    let mut world = World::healthy();
+    world.run(6, &[("mq_errors", 1.0)]);
+    world.run(2, &[("mq_disk", STALE)]);
+    assert_eq!(world.faults(SERVER), ["errors"]);
+    world.run(3, &[("mq_errors", 0.0)]);
+    assert_eq!(status(&world), Unknown);
+    assert_eq!(world.endings(SERVER), [Ending::Recovered]);
 }
 
 #[test]

@@ -142,7 +142,8 @@ fn a_threshold_without_values_stays_open_for_a_day_or_until_it_is_dismissed() {
         assert_eq!(host.open(), ["used:/var?"]);
         assert_eq!(host.row.status(), HealthStatus::Critical);
         assert!(host.row.state.health.reason().ends_with("(not measured any more)"));
-        let dismissal = Input::Dismissed("used".to_owned(), Some("/var".to_owned()));
+        let dismissal =
+            Input::Dismissed("used".to_owned(), Some("/var".to_owned()), Metrics::default());
         host.observe(&if is_dismissed { dismissal } else { passed() });
         let expected = if is_dismissed { Ending::Dismissed } else { Ending::NoData };
         assert_eq!((host.row.status(), host.endings()), (HealthStatus::Healthy, vec![expected]));

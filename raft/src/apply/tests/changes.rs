@@ -61,7 +61,7 @@ impl Watcher {
 fn normalised(rows: &BTreeMap<ResourceId, Arc<Resource>>) -> Vec<Resource> {
     let displayed = rows.values().map(|row| {
         let mut row = Resource::clone(row);
-        row.state.health.set_rules(model::health::RULES);
+        row.set_rules(model::health::RULES);
         row
     });
     displayed.collect()

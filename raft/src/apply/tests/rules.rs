@@ -216,8 +216,9 @@ fn a_second_problem_publishes_an_event_that_names_both() {
 }
 
 #[test]
-fn a_threshold_whose_metric_is_missing_clears_after_stale_after() {
-    let mut log = with_current_rules();
+fn under_older_rules_a_threshold_whose_metric_is_missing_clears_after_stale_after() {
+    let mut log = Harness::bootstrapped();
+    log.apply(Command::RaiseRules(model::fault::FAULT_RULES - 1));
     log.declare("a");
     log.redeclare("a", |spec| {
         let limit = above(Some(80.0), None);

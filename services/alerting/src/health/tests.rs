@@ -2,6 +2,7 @@
 
 mod blindness;
 mod default_routes;
+mod endings;
 mod examples;
 mod flapping;
 mod inhibition;
@@ -122,9 +123,9 @@ impl Simulation {
     }
 
     fn input(&mut self, name: &str, input: &Input) {
-        let time = self.now.time;
+        let now = self.now;
         self.edit(name, |row| {
-            row.state.health.observe(&row.spec.policy, time, input);
+            row.observe(now.time, now.wall, input);
         });
     }
 

@@ -1,10 +1,17 @@
 //! Labels and annotations of health alerts.
 
+use std::collections::BTreeSet;
+
 use alerts::{
     Alert, HEALTH_ALERT_NAME, Labels, Level, NAME, OutageFaults, Related, describe_ending,
     human_duration, labels,
 };
-use model::{HealthStatus, Resource, ResourceSpec, WallTime, fault::Ending, outcome::MAX_REASON};
+use model::{
+    HealthStatus, Resource, ResourceSpec, WallTime,
+    facts::SubjectRole,
+    fault::{Ending, OpenFault},
+    outcome::{MAX_REASON, sanitize},
+};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::causes::DependencyEffect;
@@ -95,17 +102,26 @@ pub(super) fn annotations(row: &Resource, effect: &DependencyEffect) -> Labels {
 
 /// Returns the reason. If that may be cut off, the latest fault comes first, because a new message is about that one.
 fn reason(row: &Resource) -> String {
-    let reason = row.state.health.reason();
+    let faults = row.faults();
+    let mut reason = row.state.health.reason();
+    for fault in faults.iter().filter(|fault| is_behind_worst_subject(row, fault)) {
+        reason = sanitize(&format!("{reason}; {}", fault.text));
+    }
     if reason.len() + char::MAX.len_utf8() <= MAX_REASON {
         return reason;
     }
-    let faults = row.faults();
     match faults.iter().max_by_key(|fault| fault.since) {
         Some(latest) if faults.iter().any(|other| other.since < latest.since) => {
             format!("{}; {reason}…", latest.text)
         }
         _ => reason,
     }
+}
+
+/// Returns true for a fault that the resource's reason leaves out, because it names only the worst subject of a metric.
+fn is_behind_worst_subject(row: &Resource, fault: &OpenFault) -> bool {
+    let mut others = row.state.metrics.facts().subjects_of(&fault.code).skip(1);
+    others.any(|one| one.role == SubjectRole::Measured && Some(&one.name) == fault.subject.as_ref())
 }
 
 /// Returns the faults of an outage, once all nodes track them.
@@ -129,7 +145,10 @@ pub(super) fn ending(alert: &Alert, row: Option<&Resource>, now: WallTime) -> (L
     let mut annotations = resolved_annotations(alert, row.is_none(), now);
     let Some(row) = row.filter(|_| alert.is_outage()) else { return (annotations, row.is_none()) };
     let (began, _) = alert.times();
-    let mut ended = row.ended_faults().iter().rev().filter(|ended| ended.at >= began);
+    // A fault that returned counts by its last ending.
+    let mut seen = BTreeSet::new();
+    let latest = row.ended_faults().iter().rev().filter(|ended| seen.insert(ended.fault.id()));
+    let mut ended = latest.filter(|ended| ended.at >= began);
     let Some(ended) = ended.find(|ended| ended.how != Ending::Recovered) else {
         return (annotations, false);
     };

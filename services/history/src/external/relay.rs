@@ -9,7 +9,7 @@ use tokio::time::timeout;
 
 use crate::{
     Shared, Unavailable,
-    forward::{Bisection, Messages, SendOutcome, Splits, WriteRequest},
+    forward::{Bisection, Messages, Rejection, SendOutcome, Splits, WriteRequest},
     settings::RemoteWriteTarget,
 };
 
@@ -36,10 +36,12 @@ impl Shared {
             let mut bisection = Bisection::new(message.entries());
             while let Some(part) = bisection.next_part() {
                 let body = message.part(part.clone());
-                let Some(reason) = self.relay_body(&receiver, body).await? else { continue };
-                if let Some(count) = bisection.reject(part, &reason, Splits::EXTERNAL) {
+                let Some(rejection) = self.relay_body(&receiver, body).await? else { continue };
+                if let Some(count) = bisection.reject(part, &rejection, Splits::EXTERNAL) {
                     admission.samples = admission.samples.saturating_sub(count);
-                    admission.reject(count, "the external store has rejected samples", || reason);
+                    admission.reject(count, "the external store has rejected samples", || {
+                        rejection.reason
+                    });
                 }
             }
         }
@@ -51,7 +53,7 @@ impl Shared {
         self: &Arc<Self>,
         receiver: &Arc<RemoteWriteTarget>,
         body: Vec<u8>,
-    ) -> Result<Option<String>, Unavailable> {
+    ) -> Result<Option<Rejection>, Unavailable> {
         let request = WriteRequest { receiver: Arc::clone(receiver), body };
         let sending = Box::pin(self.external.route.send(self, &request));
         let sent = timeout(receiver.timeout.as_duration(), sending).await;
@@ -60,7 +62,7 @@ impl Shared {
                 self.external.recent.lock().push(request.body);
                 Ok(None)
             }
-            Ok(SendOutcome::Rejected(rejection)) => Ok(Some(rejection.reason)),
+            Ok(SendOutcome::Rejected(rejection)) => Ok(Some(rejection)),
             Ok(SendOutcome::Retry(reason, _)) => Err(not_stored(&reason)),
             Err(reason) => {
                 self.external.recent.lock().mark_unconfirmed();

@@ -4,6 +4,8 @@
 
 use std::ops::Range;
 
+use super::Rejection;
+
 /// The limit at which a rejected part is dropped instead of split further.
 #[derive(Clone, Copy)]
 pub(crate) enum Splits {
@@ -42,14 +44,15 @@ impl Bisection {
     pub(crate) fn reject(
         &mut self,
         part: Range<usize>,
-        reason: &str,
+        rejection: &Rejection,
         limit: Splits,
     ) -> Option<u64> {
         let entries = part.len() as u64;
         let may_split = match limit {
             // Thanos has stored the other samples.
-            Splits::Total(_) if reason.starts_with("HTTP 409") => {
-                return Some(conflicts(reason).map_or(entries, |count| count.min(entries)));
+            Splits::Total(_) if rejection.is_conflict() => {
+                let count = conflicts(&rejection.reason);
+                return Some(count.map_or(entries, |count| count.min(entries)));
             }
             Splits::Total(max) => self.total < max,
             Splits::Consecutive(max) => self.consecutive < max,
@@ -79,14 +82,15 @@ mod tests {
     use super::*;
 
     /// Returns the number of requests and of lost samples.
-    fn send(reason: &str, is_bad: fn(usize) -> bool) -> (usize, u64) {
+    fn send(status: u16, reason: &str, is_bad: fn(usize) -> bool) -> (usize, u64) {
+        let rejection = Rejection { reason: reason.to_owned(), status: Some(status) };
         let mut bisection = Bisection::new(10_000);
         let mut requests = 0;
         let mut lost = 0;
         while let Some(part) = bisection.next_part() {
             requests += 1;
             if part.clone().any(is_bad) {
-                lost += bisection.reject(part, reason, Splits::EXTERNAL).unwrap_or(0);
+                lost += bisection.reject(part, &rejection, Splits::EXTERNAL).unwrap_or(0);
             }
         }
         (requests, lost)
@@ -94,15 +98,15 @@ mod tests {
 
     #[test]
     fn a_few_bad_samples_are_isolated_and_many_cost_a_bounded_number_of_requests() {
-        let (_, lost) = send("HTTP 400", |at| at == 17 || at == 9_999);
+        let (_, lost) = send(400, "bad sample", |at| at == 17 || at == 9_999);
         assert_eq!(lost, 2);
-        assert_eq!(send("HTTP 400", |_| true), (57, 10_000));
+        assert_eq!(send(400, "bad sample", |_| true), (57, 10_000));
     }
 
     #[test]
     fn a_conflict_costs_one_request() {
-        assert_eq!(send("HTTP 409 Conflict: add 12 samples: out of order", |_| true), (1, 12));
-        assert_eq!(send("HTTP 409 Conflict: add 3 exemplars: duplicate", |_| true), (1, 0));
-        assert_eq!(send("HTTP 409 Conflict: conflict", |_| true), (1, 10_000));
+        assert_eq!(send(409, "Conflict: add 12 samples: out of order", |_| true), (1, 12));
+        assert_eq!(send(409, "Conflict: add 3 exemplars: duplicate", |_| true), (1, 0));
+        assert_eq!(send(409, "Conflict: conflict", |_| true), (1, 10_000));
     }
 }

@@ -117,7 +117,7 @@ impl<'a> RemoteWriter<'a> {
                 }
                 continue;
             };
-            if let Some(lost) = bisection.reject(part, &rejection.reason, self.limit(max_splits)) {
+            if let Some(lost) = bisection.reject(part, &rejection, self.limit(max_splits)) {
                 self.count_sent(entries - lost);
                 self.count_dropped(lost, &rejection.reason);
                 // Rules do not miss old or repeated samples, and a conflict does not say which samples were stored.

@@ -45,7 +45,7 @@ pub(crate) enum SendOutcome {
 pub(crate) struct Rejection {
     pub(crate) reason: String,
     /// Absent in the response of a 0.4.0 node.
-    status: Option<u16>,
+    pub(super) status: Option<u16>,
 }
 
 impl Rejection {

@@ -1,11 +1,12 @@
 mod deltas;
 
+use model::attempt::{Attempt, Cause, Phase};
 use serde_json::{Value, json};
 use series::{Datum, is_stale};
 use wire::exposition::Format;
 
 use super::{samples::Scraped, *};
-use crate::settings::testing;
+use crate::{failover::Failure, settings::testing};
 
 fn job(keys: Value) -> Arc<Job> {
     Arc::new(testing::job(keys))
@@ -102,6 +103,23 @@ fn a_series_with_timestamps_goes_stale_only_if_it_is_tracked() {
         let is_marker = |datum: Datum| matches!(datum, Datum::Float(value) if is_stale(value));
         assert_eq!(second.entries().any(|entry| is_marker(entry.datum)), is_tracked);
     }
+}
+
+#[test]
+fn the_cause_of_a_failed_connection_is_a_series_until_the_target_responds() {
+    let (target, plan) = planned(json!({"profile": "auto"}), &[]);
+    let refused = Attempt::new(Phase::Connecting, Cause::Refused);
+    let failure = Failure::Unreachable("timed out".to_owned(), Some(refused));
+    let is_current = |scraped: Scraped| {
+        let mut entries = scraped.batch.entries();
+        let entry = entries.find(|entry| entry.labels.get("cause") == "refused").unwrap();
+        matches!(entry.datum, Datum::Float(value) if !is_stale(value))
+    };
+    let mut cache = Cache::default();
+    assert!(is_current(Scraped::failed((&target, &plan), &failure, (5, 0.0), &mut cache)));
+    cache.advance();
+    let page = Ok((&b"a 1\n"[..], Format::Text));
+    assert!(!is_current(Scraped::read((&target, &plan), page, (6, 0.0), &mut cache)));
 }
 
 #[test]

@@ -62,6 +62,11 @@ impl Evidence {
         if local.side() == Side::Target { None } else { self.record(responses) }
     }
 
+    /// Returns true if another node has recently failed to reach the target.
+    pub(super) fn has_failed_elsewhere(&self) -> bool {
+        self.recent.iter().any(|attempt| attempt.node.is_some() && attempt.side() == Side::Either)
+    }
+
     /// Returns the nodes that may still turn out to reach the target.
     pub(super) fn untried(&self, peers: &dyn Peers) -> Vec<Place> {
         let mut places = peers.others();

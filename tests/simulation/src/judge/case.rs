@@ -11,6 +11,7 @@ pub(super) const MEMORY: Seconds = IMPROVEMENT_HOLD + 2 * LAG;
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Fault {
     pub(super) severity: Severity,
+    since: Seconds,
     /// Its start, if someone must be alerted although the resource is already known to fail.
     pub(super) new_at: Option<Seconds>,
     /// True if the resource has had a worse fault during this one, or shortly before.
@@ -62,6 +63,12 @@ impl Case {
         self.faults.values().map(|fault| fault.severity).max()
     }
 
+    /// Returns the time since which one and the same fault has been there to see.
+    pub(super) fn faulty_since(&self) -> Option<Seconds> {
+        let oldest = self.faults.values().map(|fault| fault.since).min()?;
+        Some(oldest.max(self.failing_since?))
+    }
+
     /// Returns true if it has lately had a fault of at least this severity.
     pub(super) fn has_been(&self, severity: Severity, now: Seconds) -> bool {
         self.seen_at.iter().any(|((_, seen), at)| *seen == severity && now <= at + MEMORY)
@@ -85,6 +92,10 @@ impl Case {
             || target.maintenance_until != known.maintenance_until;
         if is_mute_changed || target.is_declared != known.is_declared {
             self.note_news(now);
+        }
+        if target.is_declared && !self.target.is_declared {
+            // The next check measures it, and may find that its earlier faults are over.
+            self.recovered_at = Some(now);
         }
         if !target.is_declared {
             self.faults.clear();
@@ -146,8 +157,11 @@ impl Case {
             match current {
                 Some(severity) if current > known => self.worsen(part, severity, before, world),
                 Some(severity) if current < known => {
-                    self.faults
-                        .insert(part, Fault { severity, new_at: None, has_been_lesser: true });
+                    let since = self.faults[&part].since;
+                    self.faults.insert(
+                        part,
+                        Fault { severity, since, new_at: None, has_been_lesser: true },
+                    );
                 }
                 None if known.is_some() => {
                     self.faults.remove(&part);
@@ -159,7 +173,7 @@ impl Case {
                 Some(_) | None => {}
             }
         }
-        if self.severity().is_some() && self.severity() < before {
+        if self.severity() < before {
             self.minor_news_at = now + IMPROVEMENT_HOLD;
         }
         for (part, fault) in &self.faults {
@@ -175,16 +189,39 @@ impl Case {
 
     fn worsen(&mut self, part: Part, severity: Severity, before: Option<Severity>, world: &World) {
         let now = world.now;
+        let is_known = self.is_remembered(part, severity, now);
         if Some(severity) < before {
             self.minor_news_at = self.minor_news_at.max(now);
         } else {
             self.note_news(now);
         }
-        let is_back = self.seen_at.get(&(part, severity)).is_some_and(|at| now <= at + MEMORY);
-        // Version 0.4.0 does not tell the faults of a resource apart.
-        let is_new = world.is_upgraded() && !is_back;
+        let is_new = world.are_faults_tracked() && !is_known;
         let new_at = is_new.then_some(now);
-        self.faults.insert(part, Fault { severity, new_at, has_been_lesser: false });
+        let since = self.faults.get(&part).map_or(now, |fault| fault.since);
+        self.faults.insert(part, Fault { severity, since, new_at, has_been_lesser: false });
+    }
+
+    /// Returns true if a fault that starts now may be taken for the one that this part had a moment ago.
+    fn is_remembered(&self, part: Part, severity: Severity, now: Seconds) -> bool {
+        let Some(seen_at) = self.seen_at.get(&(part, severity)).copied() else { return false };
+        let acknowledged_at = self.target.acknowledged_at.unwrap_or_default();
+        let was_over_when_acknowledged = acknowledged_at > seen_at + 2 * TICK;
+        now <= seen_at + MEMORY
+            && !was_over_when_acknowledged
+            && !(severity == Severity::Critical && self.is_held_by_warnings(part, now))
+    }
+
+    /// Returns true if an acknowledged outage is over, and only its warnings have kept the alert from being resolved.
+    fn is_held_by_warnings(&self, part: Part, now: Seconds) -> bool {
+        let Some(acknowledged_at) = self.target.acknowledged_at else { return false };
+        let is_lately = |at: &Seconds| now <= at + 3 * TICK;
+        let has_seen =
+            |other: Part, severity| self.seen_at.get(&(other, severity)).is_some_and(is_lately);
+        acknowledged_at >= self.news_at + LAG
+            && !self.faults.is_empty()
+            && self.faults.values().all(|fault| fault.since + LAG <= acknowledged_at)
+            && !has_seen(part, Severity::Warning)
+            && !self.target.parts.keys().any(|other| has_seen(*other, Severity::Critical))
     }
 
     fn note_news(&mut self, now: Seconds) {

@@ -1,18 +1,17 @@
 //! The rules for the messages that must have arrived by now.
 
-use super::{Judge, LAG, Rule, Violation, inboxes::Place};
+use super::{Judge, LAG, MAX_BACKOFF, Rule, Violation, inboxes::Place};
 use crate::world::{Id, Inbox, Inhibition, Seconds, Severity, World};
 
 /// Two checks, `group_wait` and a margin. It is well below `group_interval`.
 const NOTIFY_WITHIN: Seconds = 90;
 /// The wait for the checks of a parent, or the time to recover after it.
 const PARENT_WAIT: Seconds = 90;
+/// Everything but the outage of a resource may wait this long for its group's next notification.
+const GROUP_INTERVAL: Seconds = 300;
 /// The time until a resource is stale, and the minute for which it may be unchecked.
 const BLIND_WAIT: Seconds = 90;
-/// A resolved notification may wait for `group_interval`.
-const CLOSE_WITHIN: Seconds = 300 + 2 * LAG;
-/// The longest delay before a failed notification is retried.
-const MAX_BACKOFF: Seconds = 60;
+const CLOSE_WITHIN: Seconds = GROUP_INTERVAL + 2 * LAG;
 
 impl Judge {
     pub(crate) fn check_deadlines(&mut self, world: &World) -> Result<(), Violation> {
@@ -105,12 +104,12 @@ impl Judge {
         let case = &self.cases[&id];
         // Behind a cause, a missing result is a symptom of that outage.
         let is_explained = self.root_cause(id, now) != id;
-        let is_due = self.steady_for(id, world) >= BLIND_WAIT + NOTIFY_WITHIN;
+        let is_due = self.steady_for(id, world) >= BLIND_WAIT + GROUP_INTERVAL + LAG;
         if case.is_muted(now) || is_explained || !is_due {
             return Ok(());
         }
         // Version 0.4.0 notifies only the operators.
-        let is_owner_due = world.upgraded_at.is_some_and(|at| now >= at + NOTIFY_WITHIN);
+        let is_owner_due = world.upgraded_at.is_some_and(|at| now >= at + GROUP_INTERVAL + LAG);
         let owner = self.routes.inbox(case.target.owner, Severity::Critical);
         for inbox in owner.filter(|_| is_owner_due).into_iter().chain([Inbox::Operators]) {
             let mut open = self.inboxes.all().map(|(place, _)| place);
@@ -126,7 +125,9 @@ impl Judge {
         let Some((place, _)) = self.inboxes.all().find(|(place, _)| place.about == id) else {
             return Ok(());
         };
-        let is_in_time = self.steady_for(id, world) < CLOSE_WITHIN;
+        // A new leader sends no good news before it has seen the resources, and may miss the group's turn.
+        let waited = self.steady_for(id, world).min(world.now - world.crashed_at);
+        let is_in_time = waited < CLOSE_WITHIN;
         self.counts.require(Rule::Closure, is_in_time, || {
             format!("{id:?} is fine at {} s, but still open at {:?}", world.now, place.inbox)
         })

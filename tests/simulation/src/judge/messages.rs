@@ -1,6 +1,10 @@
 //! The rules for a message that has arrived: it is true, it is not muted, and it says something new.
 
-use super::{Judge, LAG, Rule, Violation, case::Case, inboxes::Place};
+use super::{
+    Judge, LAG, MAX_BACKOFF, Rule, Violation,
+    case::Case,
+    inboxes::{OpenAlert, Place},
+};
 use crate::world::{Id, Inbox, Line, Message, Seconds, Severity, World};
 
 /// The words that a reader takes for good news.
@@ -66,7 +70,7 @@ impl Judge {
     fn close(&mut self, place: &Place, now: Seconds) -> Result<(), Violation> {
         self.inboxes.close(place);
         let case = &self.cases[&place.about];
-        let since = if place.is_outage { case.failing_since } else { case.blind_since };
+        let since = if place.is_outage { case.faulty_since() } else { case.blind_since };
         let goes_on = since.is_some_and(|since| now > since + LAG);
         self.counts.require(Rule::Evidence, !goes_on, || {
             format!("{:?} is closed at {:?}, but is not over", place.about, place.inbox)
@@ -101,14 +105,21 @@ impl Judge {
     fn is_due(&self, place: &Place, world: &World) -> bool {
         let case = &self.cases[&place.about];
         let news_at = self.news_at(place, case);
-        let is_acknowledged =
-            place.is_outage && case.target.acknowledged_at.is_some_and(|at| at >= news_at + LAG);
-        let Some(last) = self.inboxes.like(place).max_by_key(|alert| alert.received_at) else {
-            return !(is_acknowledged && matches!(place.inbox, Inbox::Manager(_)));
-        };
-        let is_repeat = last.received_on < world.days && !is_acknowledged;
-        let is_retry = self.inboxes.like(place).any(|alert| !alert.is_confirmed);
-        is_repeat || is_retry || last.received_at < news_at + LAG
+        let acknowledged_at = case.target.acknowledged_at.filter(|at| *at >= news_at + LAG);
+        let acknowledged_at = acknowledged_at.filter(|_| place.is_outage);
+        let loss = place.inbox.team().and_then(|team| world.losses.get(&team));
+        let failing_until = loss.map(|(_, until)| until + MAX_BACKOFF);
+        // Each key of the pager escalates on its own, unless it was acknowledged before the first attempt.
+        if let Inbox::Manager(_) = place.inbox
+            && self.inboxes.get(place).is_none()
+        {
+            return acknowledged_at.is_none() || acknowledged_at <= failing_until;
+        }
+        let is_repeat =
+            |alert: &OpenAlert| alert.received_on < world.days && acknowledged_at.is_none();
+        let last = self.inboxes.like(place).map(|alert| alert.received_at).max();
+        last.is_none_or(|at| at < news_at + LAG || Some(at) < failing_until)
+            || self.inboxes.like(place).any(|alert| is_repeat(alert) || !alert.is_confirmed)
     }
 
     /// Returns the time of the last change that may notify this receiver again.

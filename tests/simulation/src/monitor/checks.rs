@@ -169,7 +169,8 @@ fn sample(machine: &Target) -> (Outcome, Metrics) {
             _ if condition.presence != Presence::Present => {}
             (Part::VarMount | Part::PodMount, fault) => mounts.push((part.name(), usage(fault))),
             (Part::DataMount, fault) => {
-                set_usage(&mut metrics, DATA_USAGE, &[(part.name(), usage(fault))]);
+                metrics.set(DATA_USAGE, usage(fault).into());
+                list_subjects(&mut metrics, DATA_USAGE, &[(part.name(), usage(fault))]);
             }
             (Part::Raid | Part::Unit, Some(severity)) => {
                 let text = format!("{} has failed", part.name());
@@ -186,7 +187,8 @@ fn sample(machine: &Target) -> (Outcome, Metrics) {
         }
     }
     mounts.sort_by_key(|(_, usage)| std::cmp::Reverse(*usage));
-    set_usage(&mut metrics, FULLEST, &mounts);
+    metrics.disk_usage_percent = Some(mounts[0].1.into());
+    list_subjects(&mut metrics, FULLEST, &mounts);
     let outcome = match worst {
         None => Outcome::passed(),
         Some(Severity::Warning) => Outcome::warning(problems.join("; ")),
@@ -203,9 +205,7 @@ fn usage(fault: Option<Severity>) -> u8 {
     }
 }
 
-/// Sets a metric to the usage of the first mount, and lists all of them as its subjects.
-fn set_usage(metrics: &mut Metrics, metric: &str, mounts: &[(&str, u8)]) {
-    metrics.set(metric, mounts[0].1.into());
+fn list_subjects(metrics: &mut Metrics, metric: &str, mounts: &[(&str, u8)]) {
     metrics.facts_mut().subjects.extend(mounts.iter().map(|(name, usage)| Subject {
         metric: metric.to_owned(),
         name: (*name).to_owned(),

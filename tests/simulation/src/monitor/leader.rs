@@ -137,6 +137,7 @@ impl Leader {
             self.dispatcher.record_outcome(&notification.receipt.with_outcome(outcome), now);
         }
         if crashes {
+            world.crashed_at = world.now;
             self.restart(shard, now);
         }
         self.save();

@@ -11,7 +11,7 @@ use super::*;
 
 const NONE: [&str; 0] = [];
 
-fn one_chat() -> Simulation {
+pub(super) fn one_chat() -> Simulation {
     Simulation::new(json!({"receivers": [chat("chat")]}))
 }
 
@@ -46,7 +46,7 @@ fn worsening_pages_immediately_and_resolved_is_sent_only_on_recovery() {
 }
 
 #[test]
-fn a_relapse_after_a_lasting_improvement_pages_and_escalates_again_under_the_same_key() {
+fn a_relapse_after_a_lasting_improvement_pages_and_escalates_again_under_a_new_key() {
     let mut sim = by_severity();
     sim.set("db", Critical);
     let first = sim.run(20);
@@ -55,7 +55,9 @@ fn a_relapse_after_a_lasting_improvement_pages_and_escalates_again_under_the_sam
     assert_eq!(sim.lines(290), NONE);
     assert_eq!(sim.lines(20), ["chat +db:warning"]);
     sim.set("db", Critical);
-    assert_eq!(keys(&sim.run(2)), keys(&first));
+    let second = sim.run(2);
+    assert_eq!(second.iter().map(line).collect::<Vec<_>>(), ["pager +db:critical"]);
+    assert!(keys(&first).is_disjoint(&keys(&second)), "the pager ignores a key that is open");
     assert_eq!(sim.lines(60), ["boss +db:critical"]);
 }
 

@@ -1,0 +1,137 @@
+//! Fixed histories for cases that random ones reach too rarely to guard them in every run.
+
+use std::collections::BTreeSet;
+
+use crate::{
+    check,
+    operation::{
+        Event::{self, Acknowledge, Fault, Recovery},
+        Operation::{self, Wait},
+    },
+    run::History,
+    world::{
+        Id, Inbox, Name, Paging,
+        Part::{DataMount, PodMount, Raid, VarMount},
+        Routes,
+        Severity::{Critical, Warning},
+        Team,
+    },
+};
+
+fn db(event: Event) -> Operation {
+    Operation::On(Id(Name::Db, Team::Shop), event)
+}
+
+/// Checks a history in which everything goes to the pager, and returns the number of keys that it rings for.
+fn pages(is_upgraded: bool, steps: &[Operation]) -> usize {
+    let routes = Routes { paging: Paging::Everything, ..Routes::default() };
+    let operations = [steps, &[Wait(110)]].concat();
+    let (transcript, _) = check("the example", History { routes, is_upgraded, operations });
+    let keys: BTreeSet<_> = transcript
+        .messages()
+        .filter(|(_, message)| message.inbox == Inbox::Pager(Team::Shop, 0))
+        .map(|(_, message)| &message.key)
+        .collect();
+    keys.len()
+}
+
+#[test]
+fn an_upgrade_repeats_no_acknowledged_page_and_a_later_fault_pages() {
+    let steps = [
+        db(Fault(Raid, Critical)),
+        db(Fault(VarMount, Critical)),
+        Wait(60),
+        db(Acknowledge),
+        Operation::Restart,
+        Operation::Upgrade,
+        Wait(600),
+        db(Fault(DataMount, Critical)),
+    ];
+    assert_eq!(pages(false, &steps), 2);
+}
+
+#[test]
+fn two_full_mounts_are_named_in_one_page() {
+    let steps = [db(Fault(VarMount, Critical)), db(Fault(PodMount, Critical))];
+    assert_eq!(pages(true, &steps), 1);
+}
+
+#[test]
+fn another_fault_pages_while_the_recovery_from_the_first_waits_to_be_sent() {
+    let steps = [
+        db(Fault(VarMount, Critical)),
+        Wait(30),
+        db(Recovery(VarMount)),
+        Wait(30),
+        db(Fault(Raid, Critical)),
+    ];
+    assert_eq!(pages(true, &steps), 2);
+}
+
+#[test]
+fn an_acknowledgement_of_the_warning_does_not_cover_the_return_to_critical() {
+    let steps = [
+        db(Fault(VarMount, Critical)),
+        Wait(30),
+        db(Fault(VarMount, Warning)),
+        Wait(40),
+        db(Acknowledge),
+        db(Fault(VarMount, Critical)),
+    ];
+    assert_eq!(pages(true, &steps), 2);
+}
+
+#[test]
+fn an_acknowledgement_does_not_cover_a_fault_that_had_ended() {
+    let steps = [
+        db(Fault(Raid, Critical)),
+        db(Fault(VarMount, Critical)),
+        Wait(60),
+        db(Recovery(VarMount)),
+        Wait(40),
+        db(Acknowledge),
+        db(Fault(VarMount, Critical)),
+    ];
+    assert_eq!(pages(true, &steps), 2);
+}
+
+#[test]
+fn a_standing_warning_does_not_keep_an_outage_acknowledged_after_its_recovery() {
+    let steps = [
+        db(Fault(DataMount, Warning)),
+        db(Fault(VarMount, Critical)),
+        Wait(80),
+        db(Acknowledge),
+        db(Recovery(VarMount)),
+        Wait(60),
+        db(Fault(VarMount, Critical)),
+    ];
+    assert_eq!(pages(true, &steps), 2);
+}
+
+#[test]
+fn a_relapse_after_a_lasting_improvement_pages_beside_another_critical_fault() {
+    let steps = [
+        db(Fault(DataMount, Critical)),
+        db(Fault(VarMount, Critical)),
+        Wait(30),
+        db(Fault(VarMount, Warning)),
+        Wait(430),
+        db(Fault(VarMount, Critical)),
+    ];
+    assert_eq!(pages(true, &steps), 2);
+}
+
+#[test]
+fn a_fault_that_flaps_beside_an_acknowledged_outage_stays_acknowledged() {
+    let steps = [
+        db(Fault(DataMount, Critical)),
+        db(Fault(VarMount, Critical)),
+        Wait(80),
+        db(Acknowledge),
+        db(Recovery(VarMount)),
+        Wait(60),
+        db(Fault(VarMount, Critical)),
+    ];
+    assert_eq!(pages(true, &steps), 1);
+}
