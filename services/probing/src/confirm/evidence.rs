@@ -96,9 +96,14 @@ impl Evidence {
     }
 
     async fn is_witness(&mut self, peers: &dyn Peers, place: &Place) -> bool {
-        // If this node could not run the check, the first node that did and failed takes its place.
-        let stand_in = self.failed.first().filter(|_| !self.has_run_here);
-        let suspect = stand_in.map(|(place, _)| place.node);
+        // If this node could not run the check, another one whose latest attempt failed takes its place.
+        let has_failed = |other: &Place| {
+            let latest = self.recent.iter().rfind(|attempt| attempt.node == Some(other.node));
+            !self.has_run_here
+                && other != place
+                && latest.is_some_and(|attempt| attempt.side() == Side::Either)
+        };
+        let suspect = peers.others().into_iter().find(has_failed).map(|other| other.node);
         loop {
             match blame(suspect, &self.recent) {
                 Blame::Network { .. } | Blame::OwnSide => return true,
