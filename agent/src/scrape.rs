@@ -19,6 +19,7 @@ use link::protocol::{MAX_MESSAGE_BYTES, Record};
 use model::{decode::Problems, kind::Table};
 use parking_lot::Mutex;
 use serde_json::Value;
+use tasks::stalls::Stalls;
 use tokio::{
     sync::Semaphore,
     task::{JoinHandle, spawn_blocking},
@@ -58,6 +59,7 @@ struct JobClient {
     /// Each scrape reports an error.
     access: Result<HttpAccess, String>,
     files: Access,
+    stalls: Stalls,
     body_reads: Arc<Semaphore>,
 }
 
@@ -109,6 +111,7 @@ impl Scraper {
             http: http.clone(),
             access: decode(http, &context, &paths),
             files: context.allow.files(paths.into_inner()),
+            stalls: context.stalls.clone(),
             body_reads: Arc::clone(&self.body_reads),
         })
     }
@@ -193,7 +196,8 @@ impl JobClient {
         let verified = timeout(request.timeout.as_duration(), self.files.verify()).await;
         let hung = |_| Err("a path that the job names does not respond".to_owned());
         verified.unwrap_or_else(hung).map_err(Failure::Final)?;
-        let fetched = request.send(access, &self.body_reads).await?;
+        let stalled = self.stalls.start_timer();
+        let fetched = request.send(access, &self.body_reads, || stalled.elapsed()).await?;
         let compressed = spawn_blocking(move || compress(fetched)).await;
         compressed.unwrap_or_else(|panic| Err(panic.to_string())).map_err(Failure::Final)
     }

@@ -2,7 +2,7 @@
 
 use std::{borrow::Cow, collections::BTreeSet};
 
-use model::{Millis, ShardTime, WallTime};
+use model::{Millis, ShardTime, WallTime, fault::Ending};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -167,6 +167,9 @@ pub struct Alert {
     /// The faults that it has been raised with. Version 0.4.0 does not store them.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) faults: Option<Vec<KnownFault>>,
+    /// How its faults that have been CRITICAL ended, if only other faults remain.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) critical_ending: Option<Ending>,
     /// Peak level. It drops only after an improvement has lasted.
     pub level: Level,
     /// See [`DesiredAlert::subject`].

@@ -32,6 +32,8 @@ pub struct Channel {
     pub is_templated: bool,
     /// True if the service opens one incident per group and appends later notifications without paging.
     pub opens_incidents: bool,
+    /// The key by which its service matches a resolved notification to the firing one.
+    pub key: ChannelKey,
     /// True if it gets resolved notifications.
     pub send_resolved: bool,
     /// Maximum number of notifications in flight.
@@ -42,6 +44,18 @@ pub struct Channel {
     pub timeout: Millis,
     /// The scope of its receiver.
     pub scope: Scope,
+}
+
+/// The part of a notification that identifies its group to a service.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum ChannelKey {
+    /// [`crate::Group::id`].
+    #[default]
+    GroupId,
+    /// [`crate::Group::key`].
+    GroupKey,
+    /// The service only shows messages, and keeps nothing open.
+    None,
 }
 
 impl Channel {

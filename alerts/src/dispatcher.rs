@@ -15,6 +15,7 @@ mod mute;
 mod preview;
 mod raise;
 mod recipients;
+mod recoveries;
 mod requests;
 mod scopes;
 #[cfg(test)]
@@ -29,6 +30,7 @@ use model::{Millis, ShardTime, WallTime};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use crate::{Alert, DispatchConfig, Fingerprint, Incident, Matchers, Now, Silence, TimelineEvent};
+pub use delay::Delay;
 use deliver::SendQueue;
 pub use deliver::{Notification, Outcome, Receipt};
 use delivery_state::DeliveryState;
@@ -110,8 +112,8 @@ pub struct Dispatcher {
     muted: BTreeMap<Fingerprint, MuteReason>,
     /// Alerts that need routing, because they started firing or their labels changed.
     unrouted: BTreeSet<Fingerprint>,
-    /// Those of them that have a new fault, each with true if it had been acknowledged.
-    with_new_fault: BTreeMap<Fingerprint, bool>,
+    /// Those of them that must page again.
+    new_keys: BTreeMap<Fingerprint, faults::NewKeys>,
     /// Groups whose notifications are not yet queued in `queues`.
     unqueued: BTreeSet<String>,
     queues: BTreeMap<String, SendQueue>,
@@ -304,6 +306,7 @@ impl Dispatcher {
         self.confirm_improvements(now);
         self.assign_groups(config, now, false);
         self.update_muted(config, now);
+        self.drop_duplicate_recoveries(config);
         self.update_groups(config, now);
         if now.time.since(self.last_cleanup) >= CLEANUP_INTERVAL {
             self.clean_up(now);

@@ -9,10 +9,10 @@ mod timeline;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use model::{Millis, ShardTime, WallTime};
+use model::{Millis, ShardTime, WallTime, fault::OpenFault};
 use serde::{Deserialize, Serialize};
 
-use crate::{Alert, Dispatcher, Fingerprint, Labels, Level, NAME, Now, Reader, Summary};
+use crate::{Alert, Dispatcher, Fingerprint, Labels, Level, NAME, Now, Reader, Summary, labels};
 pub use notes::Note;
 pub use report::Findings;
 pub use statistics::{CauseStatistics, Statistics, TeamStatistics};
@@ -37,6 +37,12 @@ pub struct Incident {
     /// The data from which the title is rendered for a team. Version 0.4.0 does not store this.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub summary: Option<Summary>,
+    /// Id of that alert. Version 0.4.0 does not store this.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub title_alert: Option<Fingerprint>,
+    /// Digest of the codes and subjects of the faults that the title describes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub title_faults: Option<Fingerprint>,
     /// The severity of that alert.
     pub severity: String,
     /// The [`crate::rules::Rule::origin`] of that alert, if a rule raised it. Version 0.3.0 does not store this.
@@ -134,7 +140,7 @@ impl Incident {
             // The former title describes a fault that has ended.
             self.title.clear();
         }
-        self.retitle(alert);
+        self.retitle(fingerprint, alert);
         self.firing += 1;
         let runbook =
             ["runbook_url", "runbook"].into_iter().find_map(|name| alert.annotations.get(name));
@@ -153,19 +159,46 @@ impl Incident {
         self.add_to_timeline(now.wall, TimelineEvent::Fired(summary));
     }
 
-    fn retitle(&mut self, alert: &Alert) {
+    fn retitle(&mut self, fingerprint: Fingerprint, alert: &Alert) {
         if self.title.is_empty() || Level::of(alert.label("severity")) > Level::of(&self.severity) {
-            let summary = Summary::of(alert);
-            self.title = format!("{:.MAX_TITLE_CHARS$}", summary.render(Reader::UNRESTRICTED));
-            self.summary = Some(summary);
+            self.set_title(alert);
+            self.title_alert = Some(fingerprint);
             alert.label("severity").clone_into(&mut self.severity);
             self.rule = alert.origin.starts_with("rule/").then(|| alert.origin.clone());
         }
     }
 
+    /// Renews the title if a fault of its alert has opened or ended. Returns true if it has. A fault that only improves
+    /// keeps the title of its peak.
+    pub(crate) fn follow_faults(
+        &mut self,
+        fingerprint: Fingerprint,
+        alert: &Alert,
+        open: &[OpenFault],
+    ) -> bool {
+        if self.title_alert != Some(fingerprint) {
+            return false;
+        }
+        let names = open.iter().map(|fault| {
+            (format!("{} {}", fault.code, fault.subject.as_deref().unwrap_or_default()), "open")
+        });
+        let digest = Fingerprint::of(&labels(names));
+        let has_changed = self.title_faults.replace(digest) != Some(digest);
+        if has_changed {
+            self.set_title(alert);
+        }
+        has_changed
+    }
+
+    fn set_title(&mut self, alert: &Alert) {
+        let summary = Summary::of(alert);
+        self.title = format!("{:.MAX_TITLE_CHARS$}", summary.render(Reader::UNRESTRICTED));
+        self.summary = Some(summary);
+    }
+
     /// Updates the labels of one of its alerts.
     pub(crate) fn relabel(&mut self, fingerprint: Fingerprint, alert: &Alert) {
-        self.retitle(alert);
+        self.retitle(fingerprint, alert);
         for incident_alert in self
             .alerts
             .iter_mut()

@@ -38,9 +38,9 @@ mod unconfirmed;
 pub use alert::{
     Alert, COPY_FOR, DesiredAlert, HEALTH_ALERT_NAME, Level, Outage, PostedAlert, resource_subject,
 };
-pub use config::{Channel, DispatchConfig, Now};
+pub use config::{Channel, ChannelKey, DispatchConfig, Now};
 pub use dispatcher::{
-    Acknowledgement, Changes, Dispatcher, Explanation, Group, Inhibitors, LeaderRequest,
+    Acknowledgement, Changes, Delay, Dispatcher, Explanation, Group, Inhibitors, LeaderRequest,
     MAX_ALERTS, MAX_INCIDENTS, MuteReason, Notification, OutageFaults, Outcome, Preview,
     PreviewReceiver, PreviewRoute, PreviewStep, Previewer, Receipt, Recipient, describe_ending,
     digest, records,

@@ -66,6 +66,11 @@ own_problems! {
         meaning: "One region cannot reach targets that other nodes reach.",
         remedy: "Check the routes, firewalls and resolver of that region.",
     }
+    ScrapesMissed {
+        severity: "warning",
+        meaning: "Targets are not scraped because of a fault of the node or agent, so `up` has no new samples.",
+        remedy: "Correct what their error names, under Metrics › Scrape jobs.",
+    }
     ShardsDown {
         severity: "critical",
         meaning: "A shard has no leader.",
@@ -124,12 +129,12 @@ own_problems! {
     SinkFailing {
         severity: "warning",
         meaning: "Events do not reach a sink.",
-        remedy: "Check the sink's server and credentials.",
+        remedy: "Check the sink's server and credentials, unless the summary says that the fault is on Bellwether's side.",
     }
     ReceiverFailing {
         severity: "critical",
         meaning: "Notifications do not reach a receiver.",
-        remedy: "Correct its address or credentials, then run `bellwether receiver test NAME`.",
+        remedy: "Correct the address, the credentials or the node's own fault that the summary names, then run `bellwether receiver test NAME`.",
     }
     LogStoreFailing {
         severity: "warning",

@@ -83,10 +83,22 @@ pub struct Rule {
 
 /// Runs `work` on a stack large enough to parse or evaluate queries and templates.
 ///
+/// Nested calls run in place. Wrap many calls in one, because each new thread waits for a CPU on a busy machine.
+///
 /// # Panics
 ///
 /// Panics if `work` does, or if the thread cannot be spawned.
 pub fn with_stack<T: Send>(work: impl FnOnce() -> T + Send) -> T {
+    thread_local! {
+        static HAS_STACK: std::cell::Cell<bool> = const { std::cell::Cell::new(false) };
+    }
+    if HAS_STACK.get() {
+        return work();
+    }
+    let work = || {
+        HAS_STACK.set(true);
+        work()
+    };
     std::thread::scope(|scope| {
         let thread =
             std::thread::Builder::new().stack_size(promql::STACK_SIZE).spawn_scoped(scope, work);
@@ -348,5 +360,18 @@ impl Rule {
     pub fn depends_on(&self, earlier: &Self) -> bool {
         self.reads.contains("")
             || self.reads.contains(if earlier.is_alert { evaluate::ALERTS } else { &earlier.name })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn nested_calls_for_a_large_stack_share_one_thread() {
+        let thread = || std::thread::current().id();
+        let [outer, inner] = with_stack(|| [thread(), with_stack(thread)]);
+        assert_eq!(inner, outer);
+        assert_ne!(outer, thread());
     }
 }

@@ -4,13 +4,13 @@ pub(crate) mod apply;
 mod export;
 pub(crate) mod history;
 
-use api_types::config::ConfigView;
+use api_types::{config::ConfigView, problem::ErrorCode};
 use axum::{
     Json,
     response::{IntoResponse, Response},
 };
 use configuration::{Configuration, Error};
-use model::{access::AccessRight::Manage, decode::Problem};
+use model::access::AccessRight::Manage;
 use utoipa_axum::routes;
 
 pub(crate) use apply::*;
@@ -57,10 +57,10 @@ impl From<Error> for ApiError {
             Error::Unplaceable(ref problems) => {
                 Self::new(Kind::Unprocessable, error.to_string()).with_errors(problems.clone())
             }
-            Error::Rejected(detail, problems) => {
-                let problem = |detail| Problem::new(String::new(), detail);
-                Self::new(Kind::Unprocessable, format!("{detail}; `errors` lists the problems"))
-                    .with_errors(problems.into_iter().map(problem).collect())
+            Error::Rejected(summary, problems) => Self::rejected(summary, problems),
+            Error::NotReloaded(problems) => {
+                Self::rejected("the configuration was not reloaded".to_owned(), problems)
+                    .with_code(ErrorCode::NotReloaded)
             }
             Error::Forbidden(detail) => Self::new(Kind::Forbidden, detail),
             Error::NotFound(detail) => Self::new(Kind::NotFound, detail),

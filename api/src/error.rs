@@ -6,6 +6,7 @@ mod kind;
 mod mapping;
 pub(crate) mod problem;
 
+use api_types::problem::ErrorCode;
 use axum::{
     http::{HeaderMap, HeaderValue, StatusCode, header::RETRY_AFTER},
     response::{IntoResponse, Response},
@@ -28,6 +29,8 @@ struct Inner {
     kind: Kind,
     detail: String,
     errors: Vec<FieldProblem>,
+    code: Option<ErrorCode>,
+    summary: Option<String>,
     headers: HeaderMap,
 }
 
@@ -37,7 +40,14 @@ impl ApiError {
         if let Some(seconds) = kind.retry_after() {
             headers.insert(RETRY_AFTER, HeaderValue::from(seconds));
         }
-        Self(Box::new(Inner { kind, detail: detail.into(), errors: Vec::new(), headers }))
+        Self(Box::new(Inner {
+            kind,
+            detail: detail.into(),
+            errors: Vec::new(),
+            code: None,
+            summary: None,
+            headers,
+        }))
     }
 
     /// Builds a validation error from field errors.
@@ -60,6 +70,21 @@ impl ApiError {
     /// parameter, `{NAME}` for a path parameter, or the name of a header.
     pub(crate) fn invalid_at(pointer: &str, detail: impl Into<String>) -> Self {
         Self::invalid(vec![FieldProblem::new(pointer.to_owned(), detail.into())])
+    }
+
+    /// Builds the error for a rejected configuration, whose problems have no pointers.
+    pub(crate) fn rejected(summary: String, problems: Vec<String>) -> Self {
+        let detail = format!("{summary}; `errors` lists the problems");
+        let mut error = Self::new(Kind::Unprocessable, detail);
+        error.0.summary = Some(summary);
+        let problem = |detail| FieldProblem::new(String::new(), detail);
+        error.with_errors(problems.into_iter().map(problem).collect())
+    }
+
+    /// Sets the code, which refines the kind.
+    pub(crate) fn with_code(mut self, code: ErrorCode) -> Self {
+        self.0.code = Some(code);
+        self
     }
 
     /// Sets the field errors.

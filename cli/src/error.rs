@@ -2,7 +2,7 @@
 
 use std::{io, process::ExitCode};
 
-use api_types::problem::{FieldView, ProblemView};
+use api_types::problem::{ErrorCode, FieldView, ProblemView};
 use client::retry::parse_retry_after;
 use model::decode::{Problem, ProblemCode};
 use reqwest::StatusCode;
@@ -49,6 +49,10 @@ pub struct ErrorResponse {
     pub detail: String,
     /// The validation errors of the request, each with its JSON pointer; may be empty.
     pub field_errors: Vec<Problem>,
+    /// The cause, for errors to which a command can react.
+    pub code: Option<ErrorCode>,
+    /// A heading for `field_errors`.
+    pub summary: Option<String>,
 }
 
 impl From<Verdict> for ExitCode {
@@ -111,6 +115,8 @@ impl ErrorResponse {
         {
             detail.push_str(&format!("\nretry in {} s", delay.as_secs()));
         }
+        let code = problem.error_code();
+        let summary = problem.heading().map(str::to_owned);
         let id = problem.request_id;
         if status.is_server_error() && !id.is_empty() {
             detail.push_str(&format!("\nfor details, search the node's log for request {id}"));
@@ -121,13 +127,27 @@ impl ErrorResponse {
             code: code.as_deref().and_then(ProblemCode::from_name),
         };
         let field_errors = problem.errors.into_iter().map(fault).collect();
-        Self { status, detail: crate::text::printable_lines(&detail), field_errors }
+        Self { status, detail: crate::text::printable_lines(&detail), field_errors, code, summary }
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_code_is_read_from_its_field_or_from_the_text_of_an_older_node() {
+        for (body, expected) in [
+            (r#"{"detail":"reworded","code":"no_quorum"}"#, Some(ErrorCode::NoQuorum)),
+            (r#"{"detail":"shard 3 does not respond; retry"}"#, Some(ErrorCode::NoQuorum)),
+            (r#"{"detail":"shards 3, 7 do not answer; try again"}"#, Some(ErrorCode::NoQuorum)),
+            (r#"{"detail":"the store does not respond"}"#, None),
+            (r#"{"detail":"shard 3 does not respond","code":"later"}"#, None),
+        ] {
+            let error = ErrorResponse::read(StatusCode::SERVICE_UNAVAILABLE, None, body.as_bytes());
+            assert_eq!(error.code, expected, "{body}");
+        }
+    }
 
     #[test]
     fn problem_document_becomes_a_message_with_hints() {

@@ -13,6 +13,7 @@ pub mod names;
 mod question;
 mod records;
 mod servers;
+pub mod system;
 #[cfg(test)]
 mod tests;
 

@@ -7,7 +7,7 @@ use std::{error::Error, fmt, io, iter::successors};
 pub use model::attempt::Phase;
 use model::{
     Miss, Severity,
-    attempt::{Attempt, Cause},
+    attempt::{Attempt, Blame, Cause, blame},
 };
 use rustix::io::Errno;
 
@@ -33,6 +33,11 @@ pub enum ProbeError {
         detail: String,
     },
 }
+
+/// A failed lookup, as the cause of a library's error.
+#[derive(Debug, thiserror::Error)]
+#[error("{}", .0.clone().into_detail())]
+pub struct ResolveError(pub ProbeError);
 
 impl ProbeError {
     /// Creates the failure of a target that has responded. It counts towards CRITICAL.
@@ -156,6 +161,47 @@ pub fn unreached(phase: Phase, cause: Cause, peer: impl fmt::Display) -> Attempt
     Attempt { is_node_local: is_local_peer(&peer.to_string()), ..Attempt::new(phase, cause) }
 }
 
+/// Returns the attempt behind a library's error, if a lookup or a socket has caused it.
+pub fn attempt_of(
+    error: &(dyn Error + 'static),
+    phase: Phase,
+    peer: impl fmt::Display,
+) -> Option<Attempt> {
+    if let Some(ResolveError(error)) = cause(error) {
+        return Some(error.attempt());
+    }
+    let mut io_errors = chain(error).filter_map(|error| error.downcast_ref::<io::Error>());
+    let of_socket = io_errors.find(|error| error.raw_os_error().is_some())?;
+    Some(ProbeError::io(of_socket, phase, peer).attempt())
+}
+
+/// Returns the remedy for a failed attempt if [`blame`] attributes it to the node or agent that made it.
+pub fn own_fault(attempt: Attempt) -> Option<&'static str> {
+    if blame(attempt.node, &[attempt]) != Blame::OwnSide {
+        return None;
+    }
+    Some(match attempt.cause {
+        Cause::Missed(Miss::Resolver) => "the fault is on Bellwether's side: check its resolver",
+        Cause::Missed(Miss::NoRoute) => "the fault is on Bellwether's side: check its routes",
+        Cause::Missed(Miss::Resources) => {
+            "the fault is on Bellwether's side: check its free ports, file descriptors and memory"
+        }
+        Cause::Missed(Miss::Permission) => {
+            "the fault is on Bellwether's side: check its firewall and address policy"
+        }
+        Cause::Missed(_) => "the fault is on Bellwether's side",
+        _ => "the fault is on Bellwether's side: it was paused or short of CPU",
+    })
+}
+
+/// Appends [`own_fault`] to the message of a failure.
+pub fn with_blame(message: String, attempt: Option<Attempt>) -> String {
+    match attempt.and_then(own_fault) {
+        Some(remedy) => format!("{message}; {remedy}"),
+        None => message,
+    }
+}
+
 /// Finds the first error of type `E` in a chain of causes.
 pub fn cause<'a, E: Error + 'static>(error: &'a (dyn Error + 'static)) -> Option<&'a E> {
     chain(error).find_map(|error| error.downcast_ref())
@@ -263,6 +309,19 @@ mod tests {
                 "{errno:?}"
             );
         }
+    }
+
+    #[test]
+    fn a_wrapped_error_is_called_ours_only_if_it_is_a_miss() {
+        let message = |inner: io::Error| {
+            let attempt = attempt_of(&io::Error::other(inner), Phase::Connecting, "10.0.0.1:80");
+            with_blame("failed".to_owned(), attempt)
+        };
+        let lookup = |error| io::Error::other(ResolveError(error));
+        assert!(message(Errno::NETUNREACH.into()).ends_with("check its routes"));
+        assert!(message(lookup(ProbeError::missed(Miss::Resolver, ""))).ends_with("its resolver"));
+        assert_eq!(message(Errno::CONNREFUSED.into()), "failed");
+        assert_eq!(message(lookup(ProbeError::no_address(""))), "failed");
     }
 
     #[test]

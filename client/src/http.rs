@@ -16,7 +16,7 @@ use reqwest::{
     redirect::{Attempt, Policy},
 };
 
-use crate::tls::TlsOptions;
+use crate::{dns::system::lookup, error::ResolveError, tls::TlsOptions};
 
 pub use redact::{Redactor, send};
 pub use target::{TargetClient, attempt, probe_error};
@@ -46,9 +46,7 @@ pub struct Builder {
     pub ca_certificates: Option<Vec<Certificate>>,
     /// Client certificate with its private key.
     pub identity: Option<Identity>,
-    /// Accepts any server certificate.
-    pub insecure_skip_verify: bool,
-    /// A complete TLS configuration, which replaces the three fields above.
+    /// A complete TLS configuration, which replaces the two fields above; see [`Self::with_tls`].
     pub tls: Option<Arc<rustls::ClientConfig>>,
     /// Turns HTTP/2 off.
     pub http1_only: bool,
@@ -104,7 +102,6 @@ impl Default for Builder {
             max_redirects: 0,
             ca_certificates: None,
             identity: None,
-            insecure_skip_verify: false,
             tls: None,
             http1_only: false,
             idle_timeout: Duration::from_secs(90),
@@ -116,6 +113,17 @@ impl Default for Builder {
 }
 
 impl Builder {
+    /// Verifies servers as checks do: by the cluster's time, whereas reqwest's own verifier reads the local clock.
+    ///
+    /// # Errors
+    /// A certificate or the key is invalid.
+    pub fn with_tls(self, options: &TlsOptions) -> Result<Self, String> {
+        let mut tls = options.config()?;
+        let protocols = ["h2", "http/1.1"].into_iter().skip(usize::from(self.http1_only));
+        tls.alpn_protocols = protocols.map(Vec::from).collect();
+        Ok(Self { tls: Some(Arc::new(tls)), ..self })
+    }
+
     /// Builds a client that uses the system's resolver and may connect anywhere; checks use
     /// [`Self::build_for_target`]. Blocks while it reads the system's CAs.
     ///
@@ -132,14 +140,20 @@ impl Builder {
         })
     }
 
+    /// Ends before the connect timeout, which would hide that the resolver is at fault.
+    fn resolve_timeout(&self) -> Option<Duration> {
+        self.connect_timeout.map(|timeout| timeout * 9 / 10)
+    }
+
     fn into_reqwest(self) -> reqwest::Result<ClientBuilder> {
         let max_redirects = self.max_redirects;
+        let timeout = self.resolve_timeout().unwrap_or(Duration::MAX);
         let mut builder = Client::builder()
             .default_headers(self.headers)
             .redirect(Policy::custom(move |attempt| {
                 if may_follow(&attempt, max_redirects) { attempt.follow() } else { attempt.stop() }
             }))
-            .tls_danger_accept_invalid_certs(self.insecure_skip_verify)
+            .dns_resolver(SystemResolver { connect_to: self.connect_to, timeout })
             .pool_idle_timeout(self.idle_timeout)
             .pool_max_idle_per_host(self.max_idle_per_host);
         builder = self.timeout.into_iter().fold(builder, ClientBuilder::timeout);
@@ -151,9 +165,6 @@ impl Builder {
         builder = self.unix_socket.into_iter().fold(builder, ClientBuilder::unix_socket);
         if let Some(tls) = self.tls {
             builder = builder.tls_backend_preconfigured(Arc::unwrap_or_clone(tls));
-        }
-        if let Some(host) = self.connect_to {
-            builder = builder.dns_resolver(FixedHost(host));
         }
         if self.http1_only {
             builder = builder.http1_only();
@@ -172,16 +183,20 @@ impl Builder {
     }
 }
 
-/// Resolves every name to the addresses of [`Builder::connect_to`].
-struct FixedHost(String);
+struct SystemResolver {
+    /// See [`Builder::connect_to`].
+    connect_to: Option<String>,
+    timeout: Duration,
+}
 
-impl Resolve for FixedHost {
-    fn resolve(&self, _name: Name) -> Resolving {
-        let hosts = self.0.clone();
+impl Resolve for SystemResolver {
+    fn resolve(&self, name: Name) -> Resolving {
+        let hosts = self.connect_to.clone().unwrap_or_else(|| name.as_str().to_owned());
+        let timeout = self.timeout;
         Box::pin(async move {
             let mut found = Vec::new();
             for host in hosts.split(' ') {
-                found.extend(tokio::net::lookup_host((host, 0_u16)).await?);
+                found.extend(lookup(host, 0, timeout).await.map_err(ResolveError)?);
             }
             Ok(Box::new(found.into_iter()) as Addrs)
         })

@@ -7,7 +7,8 @@ use model::{Metrics, kind::Metric};
 /// The `duration_ms` metric.
 pub const DURATION: Metric = Metric::new("duration_ms", "ms", "Duration of the whole check.");
 /// The `resolve_ms` metric.
-pub const RESOLVE: Metric = Metric::new("resolve_ms", "ms", "Name resolution.");
+pub const RESOLVE: Metric = Metric::new("resolve_ms", "ms", "Name resolution.")
+    .needing("a host name instead of an address");
 /// The `connect_ms` metric.
 pub const CONNECT: Metric = Metric::new(
     "connect_ms",
@@ -15,7 +16,7 @@ pub const CONNECT: Metric = Metric::new(
     "The TCP handshake with the address that accepted the connection.",
 );
 /// The `tls_ms` metric.
-pub const TLS: Metric = Metric::new("tls_ms", "ms", "The TLS handshake.");
+pub const TLS: Metric = Metric::new("tls_ms", "ms", "The TLS handshake.").needing("TLS");
 /// The `first_byte_ms` metric.
 pub const FIRST_BYTE: Metric =
     Metric::new("first_byte_ms", "ms", "Time to the first byte of the response.");
@@ -24,7 +25,8 @@ pub const CERTIFICATE: Metric = Metric::new(
     "certificate_expiry_days",
     "days",
     "Time until the first certificate of the chain expires.",
-);
+)
+.needing("TLS");
 
 /// The durations of the phases that were reached. The others are absent, never 0.
 #[derive(Debug, Clone, Copy, Default)]

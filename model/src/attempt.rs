@@ -248,6 +248,7 @@ impl Metrics {
             return;
         }
         self.facts_mut().attempt = None;
+        self.facts_mut().uncorrected = crate::Pairs::default();
         // A failure without facts would pass for one of version 0.4.0.
         if outcome.is_passed() && *self.facts() == Facts::default() {
             self.facts = None;

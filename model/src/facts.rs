@@ -6,7 +6,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Metrics, Outcome,
+    HealthStatus, Metrics, Outcome, Pairs, Resource, ResourceType,
     attempt::Attempt,
     fault::{FAULT_RULES, subject_name},
     legacy_text,
@@ -31,9 +31,31 @@ pub struct Facts {
     pub is_used: Option<bool>,
     /// The attempt that produced a check's result. It is not stored.
     pub attempt: Option<Attempt>,
+    /// The names of the subjects that should have a value but have none, such as a mount that is missing or hangs. Any
+    /// other subject that is no longer listed was removed.
+    pub unmeasured: Vec<String>,
+    /// The state of a pod or a container.
+    pub run_state: Option<RunState>,
+    /// True if a check that often lists the parts behind its failure cannot do so this time. Its one fault then stands
+    /// for any of them.
+    pub is_coarse: bool,
+    /// The response times as they were measured, if a stall was then taken out of them. They are not stored.
+    pub uncorrected: Pairs<f64>,
 }
 
 schema_evolution::extensible!(Facts, "Facts");
+
+/// The state of a pod or a container, which its health does not show: one that has completed is HEALTHY.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum RunState {
+    /// It is meant to run, but is pending, restarting or paused, or none of its containers is ready.
+    NotReady,
+    /// It runs.
+    Running,
+    /// It has ended, is being deleted, or was never started.
+    Stopped,
+}
 
 /// One part behind an aggregate metric, such as a mount behind `disk_usage_percent`.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -47,6 +69,8 @@ pub struct Subject {
     pub value: f64,
     /// Its relation to the metric.
     pub role: SubjectRole,
+    /// True if it comes and goes by nature, like the mount of a container, and a metric of its own with it.
+    pub is_transient: bool,
 }
 
 schema_evolution::extensible!(Subject, "Subject");
@@ -81,6 +105,29 @@ impl Facts {
         for subject in &mut self.subjects {
             subject.name = subject_name(&subject.name);
         }
+        let fits =
+            |(name, time): &(&str, f64)| time.is_finite() && name.len() <= crate::metrics::MAX_NAME;
+        let times = self.uncorrected.iter().map(|(name, time)| (name, *time));
+        self.uncorrected = times.filter(fits).take(crate::metrics::MAX_EXTRA).collect();
+        self.unmeasured.truncate(MAX_ALL_SUBJECTS);
+        for name in &mut self.unmeasured {
+            *name = subject_name(name);
+        }
+    }
+}
+
+impl Resource {
+    /// Returns the state that a source has last reported for a pod or a container, if it is known.
+    #[must_use]
+    pub fn run_state(&self) -> Option<RunState> {
+        let reason = || self.state.health.reason();
+        self.state.metrics.facts().run_state.or_else(|| match self.spec.resource_type {
+            ResourceType::KubernetesPod if self.status() == HealthStatus::Healthy => {
+                Some(legacy_text::reasons::of_pod(&reason()))
+            }
+            ResourceType::Container => Some(legacy_text::reasons::of_container(&reason())),
+            _ => None,
+        })
     }
 }
 
@@ -107,7 +154,7 @@ mod tests {
             metric: "used".into(),
             name: name.into(),
             value,
-            role: SubjectRole::Measured,
+            ..Subject::default()
         };
         metrics.facts_mut().subjects = vec![mount("/srv", 97.0), mount("/", 12.0)];
         metrics.facts_mut().faults = vec![Fault::new("raid", "md0 is degraded").about("md0")];
@@ -121,6 +168,16 @@ mod tests {
         assert_eq!(postcard::from_bytes::<(Metrics, u8)>(&bytes).unwrap(), sent);
         let json = serde_json::to_string(&sent).unwrap();
         assert_eq!(serde_json::from_str::<(Metrics, u8)>(&json).unwrap(), sent);
+    }
+
+    #[test]
+    fn a_reported_run_state_takes_precedence_over_the_reason() {
+        let id = crate::ResourceId::from_natural("container:local:web");
+        let spec = crate::ResourceSpec::fed(id, ResourceType::Container, "web", "");
+        let mut container = Resource::detached(spec.into());
+        assert_eq!(container.run_state(), Some(RunState::Running));
+        container.state.metrics.facts_mut().run_state = Some(RunState::Stopped);
+        assert_eq!(container.run_state(), Some(RunState::Stopped));
     }
 
     #[test]

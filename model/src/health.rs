@@ -11,6 +11,7 @@ mod steady;
 mod streak;
 mod subjects;
 mod thresholds;
+mod violations;
 
 use std::{collections::BTreeMap, fmt, str::FromStr};
 
@@ -31,6 +32,7 @@ use observed::ObservedFaults;
 pub use open_faults::TrackedFaults;
 pub use pending::Pending;
 use streak::{Streak, Verdict};
+use violations::Violation;
 
 /// The latest rules version that this build supports. A Raft group adopts a version once all its nodes support it
 /// (SEMANTICS 3); earlier decisions replay under their original version. Version 3 decides like version 2 and stores
@@ -129,8 +131,9 @@ pub enum Input {
     /// The resource's root cause has recovered, but the resource has not.
     Alone,
     /// A person dismissed the fault with this code and subject, which could not be measured. The metrics are the last
-    /// ones, which the reason quotes.
-    Dismissed(String, Option<String>, Metrics),
+    /// ones, which the reason quotes. The severity is that of the other subjects of its threshold, if any have a fault.
+    /// See [`crate::Resource::dismissal`].
+    Dismissed(String, Option<String>, Metrics, Option<Severity>),
 }
 
 /// A change of the reported status, or of the set of problems while the status stays the same.
@@ -169,9 +172,12 @@ pub struct Health {
     #[serde(default)]
     seen: Option<Box<ObservedFaults>>,
     /// The latest estimates, and the time at which their adaptive limits expire. Omitted if absent, because
-    /// `events replay` of version 0.2.0 rejects unknown fields. The binary form allows that only for the last field.
+    /// `events replay` of version 0.2.0 rejects unknown fields. See [`Self::pad_estimates`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     estimates: Option<Box<(Estimates, ShardTime)>>,
+    /// The subjects that were beyond a limit when they were last measured, the worst of each metric first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    violations: Vec<Violation>,
 }
 
 schema_evolution::marked!(Health, "Health");
@@ -209,6 +215,7 @@ impl Default for Health {
             awaits_check: false,
             seen: None,
             estimates: None,
+            violations: Vec::new(),
         }
     }
 }
@@ -329,6 +336,7 @@ impl Health {
     /// Applies one input. Returns the change to publish, if any.
     pub fn observe(&mut self, policy: &Policy, now: ShardTime, input: &Input) -> Option<Change> {
         let (from, problems) = (self.status(), self.problems());
+        self.adopt_legacy_subjects(policy, now);
         match input {
             Input::Observed(outcome, metrics) => self.observed(policy, now, outcome, metrics, true),
             Input::Checked(outcome, metrics, interval) => {
@@ -347,13 +355,21 @@ impl Health {
             Input::Still => self.apply_unchanged(policy, now),
             Input::Alone => {
                 // The parent is not named, because some readers may not have access to it.
-                let still = format!("did not recover with what it depends on: {}", self.reason);
-                self.reason = sanitize(&still);
+                // It need not be a dependency: a source or a diagnosis can name it, or it may have been removed.
+                let note = if self.tracks_faults() {
+                    "no longer explained by another resource"
+                } else {
+                    "did not recover with what it depends on"
+                };
+                self.reason = sanitize(&format!("{note}: {}", self.reason));
             }
-            Input::Dismissed(code, subject, metrics) => {
-                self.dismiss(policy, now, (code, subject.as_deref()), metrics);
+            Input::Dismissed(code, subject, metrics, remaining) => {
+                let id = (code.as_str(), subject.as_deref());
+                self.dismiss_violation(id, *remaining);
+                self.dismiss(policy, now, id, metrics);
             }
         }
+        self.pad_estimates();
         let to = self.status();
         // Removing a threshold is not worth an event.
         let declared = matches!(input, Input::Redeclared);
@@ -446,6 +462,7 @@ impl Health {
 
     fn redeclared(&mut self, policy: &Policy) {
         self.thresholds.retain(|name, _| policy.threshold_for(name).is_some());
+        self.violations.retain(|it| policy.threshold_for(&it.subject.metric).is_some());
         if policy.flapping.is_none() {
             self.flaps = Flaps::default();
         }
@@ -453,7 +470,8 @@ impl Health {
 
     /// Returns the worst status of the check and the thresholds, before flap suppression.
     fn raw_condition(&self) -> HealthStatus {
-        let worst_threshold = self.thresholds.values().filter_map(|state| state.level).max();
+        let levels = self.thresholds.values().filter_map(|state| state.level);
+        let worst_threshold = levels.chain(self.lost_violations().map(|lost| lost.level)).max();
         match self.streak.verdict() {
             Verdict::Unknown => HealthStatus::Unknown,
             Verdict::Passing => severity_status(worst_threshold),

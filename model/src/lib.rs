@@ -33,6 +33,7 @@ mod legacy;
 pub mod legacy_text;
 pub mod maintenance;
 pub mod metrics;
+pub mod moves;
 pub mod not_monitored;
 pub mod observation;
 pub mod origins;

@@ -4,7 +4,7 @@ use std::sync::{Arc, LazyLock};
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Pairs, facts::Facts, fault::FAULT_RULES, schema_evolution};
+use crate::{Pairs, facts::Facts, schema_evolution};
 
 /// Maximum number of extra metrics in one observation.
 pub const MAX_EXTRA: usize = 64;
@@ -29,7 +29,7 @@ pub struct Metrics {
     pub ready_replicas: Option<u64>,
     /// All other metrics, by name. Rows, events and log entries share one allocation.
     pub extra: Arc<Pairs<f64>>,
-    /// The facts that are not numbers. Nodes before [`FAULT_RULES`] send none, and cannot read them.
+    /// The facts that are not numbers. Nodes before [`crate::fault::FAULT_RULES`] send none, and cannot read them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub facts: Option<Arc<Facts>>,
 }
@@ -47,14 +47,6 @@ impl Metrics {
     /// Returns the facts, to add to them.
     pub fn facts_mut(&mut self) -> &mut Facts {
         Arc::make_mut(self.facts.get_or_insert_default())
-    }
-
-    /// Returns the metrics for a reader that knows only this rules version. For a check's result, see
-    /// [`crate::facts::for_rules`].
-    #[must_use]
-    pub fn for_rules(mut self, rules: u32) -> Self {
-        self.facts.take_if(|_| rules < FAULT_RULES);
-        self
     }
 
     /// Returns a metric by name, from the fields or from `extra`.

@@ -4,7 +4,8 @@
 //! so nodes and agents that do not know them pass them on unchanged.
 
 use crate::{
-    Kinds, Resource, WallTime, diagnosis::Diagnosis, observation::Fault, outcome::sanitize,
+    CheckSpec, Kinds, Resource, WallTime, diagnosis::Diagnosis, observation::Fault,
+    outcome::sanitize,
 };
 
 /// Maximum number of parts that a check reports.
@@ -29,12 +30,18 @@ impl Resource {
             }
             if health.has_measured(metric) {
                 parts.push(format!("the threshold on {metric}: it is not measured any more"));
+            } else if let Some(setting) = needed_setting(kinds, &self.spec.check, metric) {
+                parts.push(format!("the threshold on {metric}: it needs {setting}"));
             } else if !is_built_in(kinds, metric) {
                 parts.push(format!("the threshold on {metric}: it has never been measured"));
             }
         }
         parts
     }
+}
+
+fn needed_setting(kinds: Kinds, check: &CheckSpec, metric: &str) -> Option<&'static str> {
+    kinds.metrics(check)?.iter().find(|known| known.name == metric)?.needs
 }
 
 /// A threshold on a built-in metric may come from `defaults`, and be meant for other resources.
@@ -79,8 +86,12 @@ impl Fault {
 mod tests {
     use super::*;
     use crate::{
-        Millis,
+        Metrics, Millis, Outcome, ResourceSpec, ResourceType, ShardTime,
+        check::RunsOn,
+        health::Input,
+        kind::{Check, Key, Kind, Metric},
         observation::{MAX_FAULTS, SourceObservation},
+        threshold::Threshold,
     };
 
     #[test]
@@ -92,6 +103,32 @@ mod tests {
         let parts: Vec<_> = diagnosis.not_monitored().collect();
         assert_eq!(parts[..2], ["disk 0: denied", "disk 1: denied"]);
         assert_eq!(parts[MAX_PARTS..], ["further parts: too many to list"]);
+    }
+
+    #[test]
+    fn a_threshold_that_the_settings_of_its_check_rule_out_is_listed() {
+        #[derive(serde::Deserialize)]
+        struct Tcp {}
+        impl Check for Tcp {
+            const NAME: &'static str = "tcp";
+            const ABOUT: &'static str = "A connection.";
+            const KEYS: &'static [Key] = &[];
+            const METRICS: Option<&'static [Metric]> = Some(&[
+                Metric::new("first_byte_ms", "ms", "").needing("`expect`"),
+                Metric::new("retries", "", ""),
+            ]);
+        }
+        const KINDS: Kinds = Kinds::new(&[Kind::of::<Tcp>()]);
+        let mut spec = ResourceSpec::fed("host:a".parse().unwrap(), ResourceType::Host, "a", "");
+        spec.check = CheckSpec::new("tcp", &serde_json::json!({}), RunsOn::Anywhere);
+        let limit = Threshold { warning: Some(1.0), ..Threshold::default() };
+        spec.policy.thresholds =
+            ["first_byte_ms", "retries"].map(|metric| (metric.to_owned(), limit)).into();
+        let mut row = Resource::detached(spec.into());
+        let passed = Input::Observed(Outcome::passed(), Metrics::default());
+        row.observe(ShardTime(0), WallTime(0), &passed);
+        let expected = ["the threshold on first_byte_ms: it needs `expect`"];
+        assert_eq!(row.not_monitored(KINDS), expected);
     }
 
     #[test]

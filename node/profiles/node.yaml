@@ -66,6 +66,31 @@ resources:
           .*/(kubelet|docker|containerd|containers|lxc|lxd|incus|csi|snap|[.]zfs)/.*|.*/subvol-.*|(/run)?/media/.*
         reason: "{{ $labels.mountpoint }} cannot be read: {{ $labels.device_error }}"
         remedy: Check its disk or file server, then mount it again.
+      # The exporter does not mark automounts, so shares and /boot are left out. A bind mount leaves its device mounted,
+      # a hung mount still has `device_error`, and a failed collector has no mounts at all.
+      - name: mount-missing
+        expr: >-
+          group by (job, instance, mountpoint) (
+          node_filesystem_size_bytes{fstype=~"ext[234]|xfs|btrfs|bcachefs|zfs|f2fs", device!~"/dev/(loop|nbd|rbd).*",
+          mountpoint!~".*/(kubelet|docker|containerd|containers|lxc|lxd|incus|csi|snap|[.]zfs)/.*|.*/subvol-.*",
+          mountpoint!~"/(boot|media|run|tmp)(/.*)?"} offset 1h
+          unless on (job, instance, mountpoint) (node_filesystem_size_bytes or node_filesystem_device_error)
+          unless on (job, instance, device) (node_filesystem_size_bytes
+          and on (job, instance, device, mountpoint) node_filesystem_size_bytes offset 1h)
+          and on (job, instance) node_filesystem_size_bytes)
+        warning: "== 1"
+        for: 5m
+        optional: true
+        subject: [mountpoint]
+        # Keeps the fault open after that hour, until the mount is back.
+        input: node_filesystem_size_bytes
+        if_present: true
+        # A permanent mount was there all day, unlike the disk of a nightly backup. Runs only after a mount has gone.
+        latest: >-
+          group by (job, instance, mountpoint) (node_filesystem_size_bytes offset 24h
+          and on (job, instance, mountpoint) node_filesystem_size_bytes offset 11h)
+        reason: "{{ $labels.mountpoint }} is no longer mounted"
+        remedy: Check `dmesg` for disk errors, and mount it again. If it is gone on purpose, dismiss this after an hour.
       - name: raid
         expr: node_md_disks_required - ignoring (state) node_md_disks{state="active"}
         critical: "> 0"

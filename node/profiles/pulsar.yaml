@@ -138,6 +138,7 @@ resources:
         metric: backlog_entries
         warning: "> $backlog_entries"
         for: 10m
+        explained_by: [blocked, no-consumer]
         reason: '{{ $value | printf "%.0f" }} entries wait for an acknowledgement'
         remedy: Add consumers, or find out what slows them down.
 dashboard:

@@ -89,6 +89,7 @@ resources:
         warning: "> $backlog_messages"
         for: 10m
         subject: []
+        explained_by: [no-consumer]
         reason: '{{ $value | printf "%.0f" }} messages wait for delivery'
         remedy: Check that its consumers acknowledge messages. Add consumers, or raise their prefetch count.
 dashboard:

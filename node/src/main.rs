@@ -29,6 +29,6 @@ fn main() -> ExitCode {
     }
     #[cfg(feature = "chaos")]
     kit::chaos::set_hook(raft::chaos::strike);
-    profiles::shipped::register(&shipped_profiles::ALL);
+    profiles::shipped::register(&shipped_profiles::SHIPPED);
     cli::main()
 }

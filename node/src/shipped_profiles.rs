@@ -2,13 +2,31 @@
 
 use std::sync::{Arc, LazyLock};
 
-use model::decode::{Fields, Problems};
-use profiles::{Catalog, Profile, shipped::Shipped};
+use model::decode::{Fields, Problems, texts, word};
+use profiles::{Catalog, Product, Profile, shipped::Shipped};
 
 const FILES: &[&str] = include!(concat!(env!("OUT_DIR"), "/profiles.rs"));
 
-pub(crate) static ALL: Shipped =
-    LazyLock::new(|| FILES.iter().copied().filter_map(decode).collect());
+pub(crate) static SHIPPED: Shipped = Shipped {
+    products: LazyLock::new(|| FILES.iter().copied().filter_map(decode_product).collect()),
+    profiles: LazyLock::new(decode_all),
+};
+
+/// Reads only the keys before `resources`.
+fn decode_product(text: &str) -> Option<Product> {
+    let (head, _) = text.split_once("\nresources:")?;
+    let document = config::prometheus::parse_yaml(head.as_bytes()).ok()?;
+    Some(Product {
+        name: word(&document["name"]).ok()?,
+        title: word(&document["title"]).ok()?,
+        matches: texts(&document["match"]).ok()?,
+    })
+}
+
+/// Uses one thread for all queries. Otherwise each would start its own, about 500 in a row.
+fn decode_all() -> Vec<Arc<Profile>> {
+    alerts::rules::with_stack(|| FILES.iter().copied().filter_map(decode).collect())
+}
 
 /// Reports no problems, because the unit tests of each profile validate its file.
 fn decode(text: &str) -> Option<Arc<Profile>> {
@@ -52,7 +70,7 @@ mod tests {
     #[test]
     fn no_rule_pages_for_a_blip_that_has_ended() {
         let mut found = Vec::new();
-        for profile in ALL.iter() {
+        for profile in SHIPPED.profiles.iter() {
             for kind in profile.document["resources"].as_array().unwrap() {
                 let rules = kind["rules"].as_array().into_iter().flatten();
                 for rule in rules.filter(|rule| pages_for_a_blip(kind, rule)) {
@@ -65,8 +83,15 @@ mod tests {
     }
 
     #[test]
+    fn the_head_of_each_file_names_the_product_of_its_profile() {
+        let expected: Vec<_> = SHIPPED.profiles.iter().map(|profile| profile.product()).collect();
+        assert_eq!(*SHIPPED.products, expected, "put `title` and `match` before `resources`");
+    }
+
+    #[test]
     fn every_file_is_a_profile_with_a_dashboard() {
-        let complete = ALL.iter().filter(|profile| profile.document.contains_key("dashboard"));
+        let complete =
+            SHIPPED.profiles.iter().filter(|profile| profile.document.contains_key("dashboard"));
         assert_eq!(complete.count(), FILES.len());
     }
 }

@@ -83,7 +83,7 @@ pub use shards::{AuditedWriter, ExpireAuditError, PeerCall, Shards};
 pub use state::{
     AuditLine, CONFIG_RULES, ChangeKind, Filter, FilterFields, Gap, JournalEntry, NodeRecord,
     OutboxRecord, ParentTracker, ResourceSample, ResourceUpdate, RestartClaim, RestartLock,
-    SinkCursor,
+    SinkCursor, cuts_off_dependents,
     peer_identity::{NotAMember, PeerMembership},
 };
 pub use store::snapshot::KEYFRAME_LIFETIME;

@@ -56,7 +56,7 @@ pub(crate) use latest::{LatestChanges, last_change_position};
 pub(crate) use load::{StoredSpec, check, load, verify};
 pub use nodes::NodeRecord;
 pub(crate) use nodes::count_removed;
-pub use parents::ParentTracker;
+pub use parents::{ParentTracker, cuts_off_dependents};
 pub(crate) use requests::{Requests, StoredRequest};
 pub use restart_lock::{RestartClaim, RestartLock};
 pub(crate) use sources::{FeedRecord, SourceRecord, is_fed_by};

@@ -11,7 +11,9 @@ use model::{
 };
 use series::Scope;
 
-use crate::{AUTO, Profile, ValidateDashboard, adjustment::Adjustment, fallback, rule, shipped};
+use crate::{
+    AUTO, Product, Profile, ValidateDashboard, adjustment::Adjustment, fallback, rule, shipped,
+};
 
 /// The maximum number of entries in the files, and of those from the API. As for dashboards.
 pub const MAX_ENTRIES: usize = 200;
@@ -135,10 +137,19 @@ impl Catalog {
         found.ok_or_else(|| rule::unknown("profile", name, all.iter().map(|one| &one.name)))
     }
 
-    /// Returns the profiles for a target, given a test for the names of its metrics.
-    pub fn recognize(&self, scope: &Scope, has_metric: impl Fn(&str) -> bool) -> Vec<Arc<Profile>> {
-        let mut all = self.visible(scope);
-        all.retain(|profile| profile.matches.iter().any(|name| has_metric(name)));
+    /// Returns the products of the [visible](Self::visible) profiles, without decoding the rules of the shipped ones.
+    #[must_use]
+    pub fn products(&self, scope: &Scope) -> Vec<Product> {
+        let is_retained = |one: &&Product| self.defined.iter().all(|own| own.name != one.name);
+        let retained = shipped::products().iter().filter(is_retained).cloned();
+        let defined = self.defined.iter().filter(|one| narrower(scope, &one.scope).is_some());
+        retained.chain(defined.map(|one| one.product())).collect()
+    }
+
+    /// Returns the products of a target, given a test for the names of its metrics.
+    pub fn recognize(&self, scope: &Scope, has_metric: impl Fn(&str) -> bool) -> Vec<Product> {
+        let mut all = self.products(scope);
+        all.retain(|product| product.matches.iter().any(|name| has_metric(name)));
         all
     }
 }

@@ -19,7 +19,7 @@ pub mod unit;
 pub use catalog::{Catalog, Job, KEY, MAX_ENTRIES};
 pub use evaluate::{Evaluator, Inputs, Report, Round, ScrapeTarget};
 pub use plan::Plan;
-pub use profile::{Profile, ValidateDashboard};
+pub use profile::{Product, Profile, ValidateDashboard};
 
 /// The name of the source that owns the resources, and of its kind.
 pub const SOURCE: &str = "profiles";

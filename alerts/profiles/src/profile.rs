@@ -53,6 +53,17 @@ pub struct Profile {
     pub(crate) kinds: Vec<Arc<Kind>>,
 }
 
+/// The part of a profile that recognizes its product.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Product {
+    /// The name of the profile.
+    pub name: String,
+    /// The name of the product.
+    pub title: String,
+    /// Metric names, any of which identifies the product.
+    pub matches: Vec<String>,
+}
+
 /// An item of `resources`.
 #[derive(Debug)]
 pub(crate) struct Kind {
@@ -119,6 +130,16 @@ impl Profile {
             limits,
             kinds,
         })
+    }
+
+    /// Returns the part that recognizes its product.
+    #[must_use]
+    pub fn product(&self) -> Product {
+        Product {
+            name: self.name.clone(),
+            title: self.title.clone(),
+            matches: self.matches.clone(),
+        }
     }
 
     pub(crate) fn rule_names(&self) -> impl Iterator<Item = &String> {

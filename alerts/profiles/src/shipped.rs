@@ -2,20 +2,29 @@
 
 use std::sync::{Arc, LazyLock, OnceLock};
 
-use crate::Profile;
+use crate::{Product, Profile};
 
-/// A list that is decoded on first use, so that a node without profiles does not pay for them.
-pub type Shipped = LazyLock<Vec<Arc<Profile>>>;
+/// Lists that are decoded on first use, so that a node without profiles does not pay for them.
+pub struct Shipped {
+    /// The products of the profiles, in the same order. Decoding them compiles no query or template.
+    pub products: LazyLock<Vec<Product>>,
+    /// The complete profiles.
+    pub profiles: LazyLock<Vec<Arc<Profile>>>,
+}
 
 static SHIPPED: OnceLock<&'static Shipped> = OnceLock::new();
 
 /// Registers the profiles. Only the first call has an effect.
-pub fn register(profiles: &'static Shipped) {
-    SHIPPED.get_or_init(|| profiles);
+pub fn register(shipped: &'static Shipped) {
+    SHIPPED.get_or_init(|| shipped);
 }
 
-/// Returns the registered profiles.
+/// Returns the registered profiles. The first call blocks while it decodes them.
 #[must_use]
 pub fn all() -> &'static [Arc<Profile>] {
-    SHIPPED.get().copied().map(|profiles| profiles.as_slice()).unwrap_or_default()
+    SHIPPED.get().copied().map(|shipped| shipped.profiles.as_slice()).unwrap_or_default()
+}
+
+pub(crate) fn products() -> &'static [Product] {
+    SHIPPED.get().copied().map(|shipped| shipped.products.as_slice()).unwrap_or_default()
 }

@@ -14,6 +14,27 @@ const MINUTE: Millis = Millis::from_secs(60);
 /// The end of a time interval is searched this many minutes ahead: one week.
 const MAX_MUTED_MINUTES: usize = 7 * 24 * 60;
 
+/// The reason why no one has been notified of an incident.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Delay {
+    /// The reason, for users.
+    pub text: String,
+    /// True if nothing is in the way: a notification is scheduled, or is being sent.
+    pub is_pending: bool,
+}
+
+impl Delay {
+    fn pending(text: String) -> Self {
+        Self { text, is_pending: true }
+    }
+
+    /// Creates the delay of an incident whose notification is muted, fails, or has no receiver here.
+    #[must_use]
+    pub fn prevented(text: impl Into<String>) -> Self {
+        Self { text: text.into(), is_pending: false }
+    }
+}
+
 impl Dispatcher {
     /// Returns the reason for each of these incidents that has a firing alert.
     #[must_use]
@@ -23,7 +44,7 @@ impl Dispatcher {
         config: &DispatchConfig,
         reader: Reader<'_>,
         now: WallTime,
-    ) -> BTreeMap<u64, String> {
+    ) -> BTreeMap<u64, Delay> {
         let is_wanted = |alert: &&Alert| alert.is_firing() && incidents.contains(&alert.incident);
         let (mut found, mut muted_routes) = (BTreeMap::new(), BTreeMap::new());
         let mut groups: Vec<_> = self.groups().collect();
@@ -37,7 +58,9 @@ impl Dispatcher {
                 found.entry(alert.incident).or_insert_with(|| match group.route {
                     Some(index) if !group.muted_by.is_empty() => muted_routes
                         .entry(index)
-                        .or_insert_with(|| muted(config, &config.routing.routes[index], now))
+                        .or_insert_with(|| {
+                            Delay::prevented(muted(config, &config.routing.routes[index], now))
+                        })
                         .clone(),
                     _ => of_group(group, alert, config, reader, now),
                 });
@@ -47,12 +70,12 @@ impl Dispatcher {
         let mute_reasons = OnceCell::new();
         for (id, alert) in self.alerts().filter(|(_, alert)| is_wanted(alert)) {
             found.entry(alert.incident).or_insert_with(|| match &alert.hushed {
-                None => unrouted(config).to_owned(),
-                Some(text) if reader.sees_all() => text.clone(),
+                None => Delay::prevented(unrouted(config)),
+                Some(text) if reader.sees_all() => Delay::prevented(text.clone()),
                 Some(_) => {
                     let all = mute_reasons.get_or_init(|| self.mute_reasons(config, now));
                     let text = all.get(&id).map(|reason| self.describe_mute(reason, reader));
-                    text.unwrap_or_else(|| "muted".to_owned())
+                    Delay::prevented(text.unwrap_or_else(|| "muted".to_owned()))
                 }
             });
         }
@@ -66,7 +89,7 @@ fn of_group(
     config: &DispatchConfig,
     reader: Reader<'_>,
     now: WallTime,
-) -> String {
+) -> Delay {
     let on_call = NamedReceiver::of(config.escalation.receiver(&group.receiver, now), config);
     let receiver = reader.receiver(&on_call);
     let failure = group.outlets.values().find_map(|one| Some((one, one.error.as_ref()?)));
@@ -74,18 +97,20 @@ fn of_group(
         let retry = when(delivery.retry_at, alert, now);
         let failing = NamedReceiver::new(&delivery.receiver, &delivery.scope);
         let error = reader.delivery_error(&failing, error);
-        format!("sending to {} failed, retrying {retry}{error}", reader.receiver(&failing))
+        let name = reader.receiver(&failing);
+        Delay::prevented(format!("sending to {name} failed, retrying {retry}{error}"))
     } else if config.channels(&on_call.name).is_empty() {
-        format!("routed to {receiver}, which has no integrations")
+        Delay::prevented(format!("routed to {receiver}, which has no integrations"))
     } else if !group.has_waited {
-        format!("{receiver} will be notified {} (group_wait)", when(group.next, alert, now))
+        let next = when(group.next, alert, now);
+        Delay::pending(format!("{receiver} will be notified {next} (group_wait)"))
     } else if group.outlets.values().any(|delivery| delivery.owed.is_some()) {
-        format!("{receiver} is being notified")
+        Delay::pending(format!("{receiver} is being notified"))
     } else {
         // A flush that changes nothing is not stored, so only the leader knows the exact time.
         let interval = group.route.map(|index| config.routing.routes[index].group_interval);
         let interval = human_duration(interval.unwrap_or_default());
-        format!("{receiver} will be notified within {interval} (group_interval)")
+        Delay::pending(format!("{receiver} will be notified within {interval} (group_interval)"))
     }
 }
 

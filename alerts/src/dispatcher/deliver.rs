@@ -205,7 +205,7 @@ impl Dispatcher {
         now: Now,
     ) -> Option<Notification> {
         let unmuted = self.unmuted(group);
-        let state = self.state_of(&unmuted);
+        let state = self.state_of(&group.members, &unmuted);
         let Some(Content { firing, resolved, has_unlisted }) = delivery.content(channel, &state)
         else {
             (delivery.owed, delivery.is_refused, delivery.failures) = (None, false, 0);
@@ -229,6 +229,9 @@ impl Dispatcher {
         let listed = firing.iter().chain(&resolved);
         let mut alerts: Vec<_> =
             listed.filter_map(|id| Some((*id, self.alerts.get(id)?.clone()))).collect();
+        for (_, alert) in alerts.iter_mut().filter(|(id, _)| resolved.contains(id)) {
+            alert.resolve_page(now);
+        }
         alerts.sort_by_cached_key(|(_, alert)| {
             (
                 std::cmp::Reverse((alert.is_firing(), alert.level)),

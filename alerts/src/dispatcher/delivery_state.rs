@@ -22,6 +22,7 @@ pub(super) type Ids = BTreeSet<Fingerprint>;
 
 /// The alerts of a group at one moment.
 pub(super) struct GroupState<'a> {
+    members: &'a Ids,
     /// Members that fire and are not muted.
     unmuted: Cow<'a, Ids>,
     /// The highest [`Alert::sequence`] among them.
@@ -32,10 +33,14 @@ pub(super) struct GroupState<'a> {
 }
 
 impl<'a> GroupState<'a> {
-    pub(super) fn new(unmuted: Cow<'a, Ids>, alerts: &'a BTreeMap<Fingerprint, Alert>) -> Self {
+    pub(super) fn new(
+        members: &'a Ids,
+        unmuted: Cow<'a, Ids>,
+        alerts: &'a BTreeMap<Fingerprint, Alert>,
+    ) -> Self {
         let sequences = unmuted.iter().filter_map(|id| Some(alerts.get(id)?.sequence));
         let sequence = sequences.max().unwrap_or_default();
-        Self { unmuted, sequence, alerts, scope: Scope::ALL }
+        Self { members, unmuted, sequence, alerts, scope: Scope::ALL }
     }
 
     /// Returns the state as a receiver with this scope sees it.
@@ -43,6 +48,7 @@ impl<'a> GroupState<'a> {
         if scope.is_all() {
             let unmuted = Cow::Borrowed(&*self.unmuted);
             return GroupState {
+                members: self.members,
                 unmuted,
                 sequence: self.sequence,
                 alerts: self.alerts,
@@ -53,12 +59,17 @@ impl<'a> GroupState<'a> {
             self.alerts.get(id).is_some_and(|alert| is_within(scope, &alert.labels))
         };
         let visible: Ids = self.unmuted.iter().copied().filter(is_visible).collect();
-        GroupState { scope: scope.clone(), ..GroupState::new(Cow::Owned(visible), self.alerts) }
+        GroupState {
+            scope: scope.clone(),
+            ..GroupState::new(self.members, Cow::Owned(visible), self.alerts)
+        }
     }
 
-    fn is_unresolved(&self, id: &Fingerprint) -> bool {
-        let alert = self.alerts.get(id);
-        alert.is_some_and(|alert| alert.is_unresolved() && is_within(&self.scope, &alert.labels))
+    fn is_unresolved(&self, id: &Fingerprint, channel: &Channel) -> bool {
+        let Some(alert) = self.alerts.get(id) else { return false };
+        let is_page_over =
+            channel.opens_incidents && alert.has_outlasted_its_page() && !self.members.contains(id);
+        alert.is_unresolved() && is_within(&self.scope, &alert.labels) && !is_page_over
     }
 }
 
@@ -199,10 +210,12 @@ impl DeliveryState {
         // A fallback that is no longer needed is not sent alerts that it has not received yet.
         let firing = if self.is_current { Ids::clone(&state.unmuted) } else { Ids::new() };
         let is_unsure = self.is_unsure;
-        self.pending.retain(|id| is_unsure || firing.contains(id) || !state.is_unresolved(id));
-        self.told.retain(|id| channel.send_resolved || state.is_unresolved(id));
+        self.pending
+            .retain(|id| is_unsure || firing.contains(id) || !state.is_unresolved(id, channel));
+        self.told.retain(|id| channel.send_resolved || state.is_unresolved(id, channel));
         let known = self.told.iter().chain(&self.pending).filter(|id| !firing.contains(id));
-        let (unlisted, resolved): (Ids, Ids) = known.partition(|id| state.is_unresolved(id));
+        let (unlisted, resolved): (Ids, Ids) =
+            known.partition(|id| state.is_unresolved(id, channel));
         let has_unlisted = !unlisted.is_empty();
         let is_due = if firing.is_empty() {
             !(resolved.is_empty() || has_unlisted && channel.opens_incidents)

@@ -6,9 +6,8 @@
 //! Invariant: a fault that is known, or that was known a moment ago, notifies no one, unless it would hide behind an
 //! acknowledgement that was not meant for it.
 
+mod keys;
 mod lesser;
-
-use std::collections::BTreeSet;
 
 use model::{
     Severity, ShardTime,
@@ -16,8 +15,9 @@ use model::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::{Dispatcher, assign::opens_incidents, identity::IMPROVEMENT_HOLD};
-use crate::{Alert, DispatchConfig, Fingerprint, Labels, Now, Quote, TimelineEvent};
+use super::{Dispatcher, identity::IMPROVEMENT_HOLD};
+use crate::{Alert, Fingerprint, Labels, Now, Quote, TimelineEvent};
+pub(super) use keys::NewKeys;
 
 /// Maximum number of new and of ended faults that one change adds to a timeline.
 const MAX_RECORDED: usize = 8;
@@ -48,12 +48,23 @@ pub(crate) struct KnownFault {
     ended_at: Option<ShardTime>,
     /// True if the alert for less severe faults reports it.
     is_lesser: bool,
+    /// True if it has been CRITICAL since it opened.
+    #[serde(default)]
+    has_been_critical: bool,
 }
 
 impl KnownFault {
     fn new(fault: &OpenFault) -> Self {
         let OpenFault { code, subject, severity, .. } = fault.clone();
-        Self { code, subject, severity, improved_at: None, ended_at: None, is_lesser: false }
+        Self {
+            code,
+            subject,
+            severity,
+            improved_at: None,
+            ended_at: None,
+            is_lesser: false,
+            has_been_critical: severity == Severity::Critical,
+        }
     }
 
     /// Returns true if the fault has become worse than it has lately been.
@@ -63,6 +74,7 @@ impl KnownFault {
         }
         let is_worse = severity > self.severity;
         self.severity = self.severity.max(severity);
+        self.has_been_critical |= severity == Severity::Critical;
         self.improved_at = (severity < self.severity).then(|| self.improved_at.unwrap_or(now.time));
         is_worse
     }
@@ -120,9 +132,10 @@ impl Dispatcher {
             return self.start_tracking(id, faults, now);
         };
         let is_acknowledged = alert.taken_by.is_some();
-        if was_acknowledged && !is_acknowledged {
-            // Its new level has lifted the acknowledgement, but a pager would ignore the known key.
-            self.with_new_fault.insert(id, true);
+        if !is_acknowledged && (was_acknowledged || has_worsened) {
+            // Its new level needs an acknowledgement, but a pager would ignore a key that has had one.
+            let keys = if was_acknowledged { NewKeys::All } else { NewKeys::OnceAcknowledged };
+            keys.request(id, &mut self.new_keys);
         }
         // Without the warnings beside it, a fault's recovery would have ended the alert and its acknowledgement.
         let is_held_by_warnings =
@@ -147,6 +160,7 @@ impl Dispatcher {
         }
         if known != before {
             self.dirty.alerts.insert(id);
+            alert.critical_ending = critical_ending(&known, faults, alert.critical_ending);
         }
         alert.faults = Some(known);
         for ended in ended.into_iter().take(MAX_RECORDED) {
@@ -168,19 +182,33 @@ impl Dispatcher {
     /// outage open, and would take another fault for that one.
     fn start_tracking(&mut self, id: Fingerprint, faults: &OutageFaults, now: Now) {
         let Some(alert) = self.alerts.get_mut(&id) else { return };
+        alert.critical_ending = None;
         let mut known: Vec<_> = faults.open.iter().map(KnownFault::new).collect();
         let mut has_new = false;
-        if let Some((ended, mut earlier)) = alert.ended.zip(alert.faults.clone()) {
+        if let Some(ended) = alert.ended {
+            // If version 0.4.0 ended it, nothing shows that this is the same fault.
+            let mut earlier = alert.faults.clone().unwrap_or_default();
             for one in &mut earlier {
                 one.ended_at.get_or_insert(ended.time);
-                one.is_lesser = false;
             }
-            earlier.retain(|one| one.is_remembered(now));
-            has_new = faults.open.iter().any(|fault| {
-                let is_known =
-                    earlier.iter().any(|one| one.is(fault) && one.severity >= fault.severity);
-                fault.is_news && Some(fault.severity) == faults.worst() && !is_known
-            });
+            // The alert for less severe faults has ended too, so what it reported must be sent again.
+            earlier.retain(|one| one.is_remembered(now) && !one.is_lesser);
+            let is_new = |fault: &OpenFault| {
+                let is_known = |one: &KnownFault| one.is(fault) && one.severity >= fault.severity;
+                fault.is_news && !earlier.iter().any(is_known)
+            };
+            let is_worst = |fault: &OpenFault| Some(fault.severity) == faults.worst();
+            has_new = faults.open.iter().any(|fault| is_new(fault) && is_worst(fault));
+            let mut deliveries = self.groups.values().flat_map(|group| group.outlets.values());
+            // Receivers that still have it open get no message that would list its new warnings.
+            if !has_new
+                && faults.open.iter().any(is_new)
+                && deliveries.any(|delivery| delivery.has_sent(id, 0))
+            {
+                for (one, fault) in known.iter_mut().zip(&faults.open) {
+                    one.is_lesser = is_new(fault);
+                }
+            }
             earlier.retain(|one| !faults.open.iter().any(|fault| one.is(fault)));
             known.append(&mut earlier);
         }
@@ -204,7 +232,8 @@ impl Dispatcher {
         alert.taken_until = None;
         let incident = alert.incident;
         self.lift_acknowledgement(incident);
-        *self.with_new_fault.entry(id).or_default() |= was_acknowledged;
+        let keys = if was_acknowledged { NewKeys::All } else { NewKeys::OfPagers };
+        keys.request(id, &mut self.new_keys);
         self.dirty.alerts.insert(id);
         self.unrouted.insert(id);
     }
@@ -213,30 +242,6 @@ impl Dispatcher {
         if let Some(incident) = self.incident_mut(incident) {
             incident.taken_by = None;
         }
-    }
-
-    /// Takes an alert with a new fault out of the groups whose key would not page again, and removes them from `slots`.
-    /// They still send its resolved notification. A receiver that opens incidents may have its own acknowledgement.
-    pub(super) fn leave_known_keys(
-        &mut self,
-        id: Fingerprint,
-        slots: &mut BTreeSet<String>,
-        config: &DispatchConfig,
-    ) {
-        let Some(was_acknowledged) = self.with_new_fault.remove(&id) else { return };
-        let Some(alert) = self.alerts.get(&id) else { return };
-        let receivers: Vec<_> = config.routes_of(alert).map(|route| &route.receiver).collect();
-        slots.retain(|slot| {
-            let Some(group) = self.groups.get_mut(slot) else { return true };
-            let must_leave = receivers.contains(&&group.receiver)
-                && (was_acknowledged || opens_incidents(config, &group.receiver))
-                && group.outlets.values().any(|delivery| delivery.has_sent(id, 0));
-            if must_leave {
-                group.left.insert(id);
-                self.dirty.groups.insert(slot.clone());
-            }
-            !must_leave
-        });
     }
 }
 
@@ -254,6 +259,20 @@ fn mark_ended<'a>(
         }
     }
     ended
+}
+
+/// Returns the next [`Alert::critical_ending`].
+fn critical_ending(
+    known: &[KnownFault],
+    faults: &OutageFaults,
+    previous: Option<Ending>,
+) -> Option<Ending> {
+    let critical = known.iter().filter(|one| one.has_been_critical);
+    if critical.clone().any(|one| one.ended_at.is_none()) {
+        return None;
+    }
+    let endings = critical.filter_map(|one| Some(faults.ending_of(one)?.how));
+    previous.or(endings.max_by_key(|how| *how != Ending::Recovered))
 }
 
 /// Describes an ending, after the text of its fault.

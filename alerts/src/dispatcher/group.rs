@@ -13,7 +13,10 @@ use super::{
     Dispatcher,
     delivery_state::{DeliveryState, GroupState, Ids},
 };
-use crate::{Alert, DispatchConfig, Fingerprint, Labels, NamedReceiver, Now, TimelineEvent};
+use crate::{
+    Alert, DispatchConfig, Fingerprint, Labels, NamedReceiver, Now, TimelineEvent,
+    alert::is_default,
+};
 
 /// Flush interval of a group whose route was removed. The group remains until its resolved notifications are sent.
 const ORPHAN_INTERVAL: Millis = Millis::from_secs(10);
@@ -52,6 +55,9 @@ pub struct Group {
     /// Alerts that have paged for a new fault in another group. They never return.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub(super) left: BTreeSet<Fingerprint>,
+    /// True if one of its outages has been acknowledged, after which a pager may stay silent for its key.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(super) was_acknowledged: bool,
     /// Start of the wait for an acknowledgement.
     pub(super) paged: Option<ShardTime>,
     /// Number of completed escalation steps.
@@ -111,8 +117,8 @@ impl Dispatcher {
         self.alerts.get(&id).is_some_and(Alert::is_firing)
     }
 
-    pub(super) fn state_of<'a>(&'a self, unmuted: &'a Ids) -> GroupState<'a> {
-        GroupState::new(Cow::Borrowed(unmuted), &self.alerts)
+    pub(super) fn state_of<'a>(&'a self, members: &'a Ids, unmuted: &'a Ids) -> GroupState<'a> {
+        GroupState::new(members, Cow::Borrowed(unmuted), &self.alerts)
     }
 
     /// Updates one group. Returns true if anything other than its timer changed.
@@ -128,7 +134,7 @@ impl Dispatcher {
         }
         group.muted_by = muted_by;
         let unmuted = self.unmuted(group);
-        let state = self.state_of(&unmuted);
+        let state = self.state_of(&group.members, &unmuted);
         // A worsened alert or a new outage does not wait for `group_interval`.
         if group.outlets.values().any(|delivery| delivery.is_behind(&state, group.is_batch)) {
             let wait = route.filter(|_| group.members.len() > 1).map(|route| route.group_wait);
@@ -256,7 +262,7 @@ impl Dispatcher {
             }
         }
         let (mut is_changed, mut abandoned) = (false, Vec::new());
-        let state = self.state_of(unmuted);
+        let state = self.state_of(&group.members, unmuted);
         for (name, delivery) in &mut group.outlets {
             let is_retired = config.retired.iter().any(|channel| channel.name == *name);
             let is_unfixable =

@@ -80,11 +80,18 @@ impl Dispatcher {
         if let Some(change) = change.filter(|_| alert.is_firing()) {
             self.record_change(id, change, now);
         }
-        if let Some((faults, before)) = faults.zip(before) {
-            self.track_faults(id, &faults, before, now);
+        if let Some((faults, before)) = faults.as_ref().zip(before) {
+            self.track_faults(id, faults, before, now);
         }
         if is_due {
             self.fire(id, now, now);
+        }
+        if let Some(faults) = &faults
+            && let Some(alert) = self.alerts.get(&id).filter(|alert| alert.is_firing())
+            && let Some(incident) = self.incidents.get_mut(&alert.incident)
+            && incident.follow_faults(id, alert, &faults.open)
+        {
+            self.dirty.incidents.insert(incident.id);
         }
         self.record_impact(id, impact);
         Some(id)
@@ -109,12 +116,11 @@ impl Dispatcher {
         }
     }
 
-    /// Withholds the resolved notification for an origin's alerts whose resources failed again before it was sent.
-    pub fn withhold_resolved(&mut self, origin: &str, is_unhealthy: impl Fn(&str) -> bool) {
+    /// Withholds the resolved notification for an origin's alerts whose problem has returned before it was sent.
+    pub fn withhold_resolved(&mut self, origin: &str, has_returned: impl Fn(&Alert) -> bool) {
         for id in self.by_origin.get(origin).into_iter().flatten() {
             if let Some(alert) = self.alerts.get_mut(id) {
-                alert.is_end_withheld =
-                    alert.ended.is_some() && is_unhealthy(alert.label("resource_id"));
+                alert.is_end_withheld = alert.ended.is_some() && has_returned(alert);
             }
         }
     }

@@ -178,6 +178,9 @@ impl Dispatcher {
             }
         }
         self.dirty.alerts.extend(&changed);
+        if by.is_some() {
+            self.mark_acknowledged_keys(&changed);
+        }
         if by.is_none() && !changed.is_empty() {
             self.remind(&changed);
         }

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, slice};
 
-use alerts::{Acknowledgement, Incident, LeaderRequest, NAME};
+use alerts::{Acknowledgement, Delay, Incident, LeaderRequest, NAME};
 use api_types::{
     alerting::{AcknowledgementView, IncidentView, WhyView},
     problem::ProblemView,
@@ -84,9 +84,14 @@ pub(crate) async fn explain_delays(
     let only_forwards = settings.forwards() && settings.dispatch.receivers.is_empty();
     let mut delays = pager.delays(&api.caller().scope().team(), ids).await?;
     if only_forwards {
-        delays.values_mut().for_each(|one| "left to the external Alertmanager".clone_into(one));
+        let forwarded = Delay::prevented("left to the external Alertmanager");
+        delays.values_mut().for_each(|one| one.clone_from(&forwarded));
     }
-    all.iter_mut().for_each(|one| one.not_notified = delays.remove(&one.id));
+    for incident in all {
+        let delay = delays.remove(&incident.id);
+        incident.is_notification_pending = delay.as_ref().map(|delay| delay.is_pending);
+        incident.not_notified = delay.map(|delay| delay.text);
+    }
     Ok(())
 }
 

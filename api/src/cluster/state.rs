@@ -2,13 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use api_types::cluster::{ClusterNodeView, ClusterShardView, ClusterView, GroupView};
+use api_types::cluster::{ClusterNodeView, ClusterShardView, ClusterView, GroupView, MoveView};
 use axum::{
     Json,
     response::{IntoResponse, Response},
 };
 use model::{NodeId, Term};
-use raft::{GroupReport, NodeDescription, NodeRecord, NodeStanding, ShardStatus, Shards, Survey};
+use raft::{
+    GroupReport, NodeDescription, NodeRecord, NodeReport, NodeStanding, ShardStatus, Shards, Survey,
+};
 
 use super::restart_lock::turns_view;
 use crate::{
@@ -36,7 +38,7 @@ pub(crate) async fn gather_state(api: &ApiState) -> ClusterView {
 
 fn cluster_view(shards: &Shards, survey: &Survey, config_drift: Vec<String>) -> ClusterView {
     let cluster = shards.cluster();
-    let moves = survey.reports.values().flat_map(|report| report.moves.iter().cloned());
+    let moves: Vec<_> = survey.reports.values().flat_map(NodeReport::moves).collect();
     let rows = shards.status().into_iter().map(|status| {
         let group = group_view(survey, Shards::group_number(status.shard));
         cluster_shard_view(&status, group)
@@ -49,7 +51,8 @@ fn cluster_view(shards: &Shards, survey: &Survey, config_drift: Vec<String>) -> 
         nodes: nodes(&known_nodes(shards, survey), survey, shards.shard_count()),
         meta: group_view(survey, 0),
         shards: rows.collect(),
-        moves: moves.collect(),
+        moves: moves.iter().map(ToString::to_string).collect(),
+        move_details: moves.into_iter().map(MoveView::from).collect(),
         turns: turns_view(&shards.restart_lock()),
         config_drift,
     }
@@ -148,7 +151,6 @@ mod tests {
     use std::collections::BTreeMap;
 
     use model::WallTime;
-    use raft::NodeReport;
 
     use super::*;
 
@@ -170,8 +172,16 @@ mod tests {
         let node = NodeId(1);
         let groups = BTreeMap::from([(1, leads(9)), (2, leads(7)), (3, GroupReport::default())]);
         let (started, ready) = (WallTime(0), true);
-        let report =
-            NodeReport { node, groups, disk: None, moves: Vec::new(), rules: 0, started, ready };
+        let report = NodeReport {
+            node,
+            groups,
+            disk: None,
+            move_lines: Vec::new(),
+            rules: 0,
+            started,
+            ready,
+            move_details: Vec::new(),
+        };
         let reports = BTreeMap::from([(node, report)]);
         let unreachable = BTreeMap::from([(NodeId(2), "refused".to_owned())]);
         let survey = Survey { reports, unreachable };

@@ -2,6 +2,7 @@
 
 use std::fmt::Display;
 
+use api_types::problem::ErrorCode;
 use model::ShardId;
 use raft::{ProposeError, ReadError, Rejection};
 
@@ -40,6 +41,7 @@ impl From<ReadError> for ApiError {
         match &error {
             ReadError::Unavailable(shards) => {
                 Self::new(Kind::Unavailable, unavailable_message(shards))
+                    .with_code(ErrorCode::NoQuorum)
             }
             ReadError::Gone | ReadError::ForeignCursor => {
                 Self::new(Kind::Gone, format!("{error}; start without a cursor"))

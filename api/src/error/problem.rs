@@ -42,6 +42,8 @@ fn with_body(response: Response, error: &ApiError, request_id: &str) -> Response
         detail: inner.detail.clone(),
         request_id: request_id.to_owned(),
         errors: inner.errors.iter().map(FieldView::from).collect(),
+        code: inner.code.map(|code| code.as_str().to_owned()),
+        summary: inner.summary.clone(),
     };
     let (fresh, body) = Json(view).into_response().into_parts();
     parts.headers.extend(fresh.headers);
@@ -90,6 +92,16 @@ mod tests {
                     {"pointer": "/a", "detail": "is bad"}, {"pointer": "/b", "detail": "is bad"}]
             })
         );
+    }
+
+    #[tokio::test]
+    async fn a_lost_quorum_and_a_rejected_reload_have_codes() {
+        let lost = ApiError::from(raft::ReadError::Unavailable(vec![model::ShardId(3)]));
+        assert_eq!(body(render(lost.into_response(), "r1")).await["code"], "no_quorum");
+        let rejected = ApiError::from(configuration::Error::NotReloaded(vec!["bad".to_owned()]));
+        let problem = body(render(rejected.into_response(), "r1")).await;
+        assert_eq!(problem["code"], "not_reloaded");
+        assert_eq!(problem["summary"], "the configuration was not reloaded");
     }
 
     #[tokio::test]

@@ -170,6 +170,7 @@ fn to_proto(view: ClusterView) -> v1::GetClusterResponse {
         meta,
         shards,
         moves,
+        move_details: _,
         turns,
         config_drift,
     } = view;

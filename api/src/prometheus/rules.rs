@@ -53,6 +53,9 @@ pub(super) async fn rules(
             let health = if error.is_some() { "err" } else { last.map_or("unknown", |_| "ok") };
             let mut all = json!({"type": "recording", "name": rule.name, "query": rule.expr, "labels": rule.labels, "health": health,
                 "lastError": error.map_or("", String::as_str), "lastEvaluation": at, "evaluationTime": seconds / group.rules.len() as f64});
+            if evaluations.paused.contains(&rule.origin) {
+                all["paused"] = json!(true);
+            }
             if rule.is_alert {
                 let alerts: Vec<_> = dispatcher.alerts_of(&rule.origin).filter(is_listed).filter(|alert| is_within(&scope, &alert.labels)).collect();
                 let state = ["firing", "pending"].into_iter().find(|state| alerts.iter().any(|alert| alert.state() == *state));

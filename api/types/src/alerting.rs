@@ -49,6 +49,10 @@ pub struct IncidentView {
     #[graphql(skip)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub not_notified: Option<String>,
+    /// Set with `not_notified`. True if nothing is in the way: a notification is scheduled, or is being sent.
+    #[graphql(skip)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub is_notification_pending: Option<bool>,
     /// Links to logs and traces. Only the request for a single incident returns them.
     #[graphql(skip)]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -189,6 +193,7 @@ impl IncidentView {
             runbook: incident.runbook,
             notified: incident.notified.into_iter().collect(),
             not_notified: None,
+            is_notification_pending: None,
             links: Vec::new(),
             timeline: timeline.collect(),
             similar: similar.iter().map(|one| one.id).collect(),

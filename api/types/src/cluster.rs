@@ -1,6 +1,10 @@
 //! The cluster's nodes, shards and restart lock, and the health of monitored clusters.
 
-use model::{HealthStatus, NodeId, Revision, ShardId, Term, rollup::ClusterHealth};
+use model::{
+    HealthStatus, NodeId, Revision, ShardId, Term, legacy_text,
+    moves::{Move, MoveState},
+    rollup::ClusterHealth,
+};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -87,11 +91,53 @@ pub struct ClusterView {
     pub shards: Vec<ClusterShardView>,
     /// Moves in progress and blocked moves, one line each, with the reason.
     pub moves: Vec<String>,
+    /// The same moves, for programs.
+    #[serde(default)]
+    pub move_details: Vec<MoveView>,
     /// State of the restart lock.
     pub turns: TurnsView,
     /// Sections that differ between the nodes' own files although they must agree, one line each, with the nodes.
     #[serde(default)]
     pub config_drift: Vec<String>,
+}
+
+impl ClusterView {
+    /// Returns the moves, also from the response of a node up to version 0.4.0.
+    #[must_use]
+    pub fn typed_moves(&self) -> Vec<Move> {
+        if self.move_details.is_empty() {
+            return self.moves.iter().map(|line| legacy_text::moves::parse(line)).collect();
+        }
+        self.move_details.iter().map(Move::from).collect()
+    }
+}
+
+/// The move of one Raft group's replicas or leader, or the count of the queued groups.
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[schema(as = ClusterMove)]
+pub struct MoveView {
+    /// The shard; null for `meta`, and for the queued groups.
+    #[schema(required, value_type = Option<u32>)]
+    pub shard: Option<ShardId>,
+    /// `moving`, `catching_up` (it waits for a new replica), `blocked` or `queued`.
+    pub state: String,
+    /// The next step and its reason, or the reason why there is none.
+    pub description: String,
+}
+
+impl From<Move> for MoveView {
+    fn from(Move { shard, state, description }: Move) -> Self {
+        Self { shard, state: state.as_str().to_owned(), description }
+    }
+}
+
+impl From<&MoveView> for Move {
+    fn from(view: &MoveView) -> Self {
+        let known = MoveState::ALL.into_iter().find(|state| state.as_str() == view.state);
+        // A later version may add states.
+        let state = known.unwrap_or(MoveState::Moving);
+        Self { shard: view.shard, state, description: view.description.clone() }
+    }
 }
 
 /// A node of the cluster.

@@ -6,6 +6,7 @@ use std::{
 };
 
 use api_types::cluster::ClusterView;
+use model::moves::MoveState;
 use tokio::time::sleep;
 
 use super::{NODES, fetch_cluster};
@@ -21,9 +22,6 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 const STALL_TIMEOUT: Duration = Duration::from_secs(10);
 /// The stall timeout while a replica or leadership is being moved, which can take this long.
 const MOVE_TIMEOUT: Duration = Duration::from_secs(120);
-/// Phrases that mark a move that waits for a new replica to catch up; older nodes use the second. Such a move has no
-/// timeout.
-const CATCHING_UP: [&str; 2] = [" has not caught up yet", " is not level yet"];
 
 /// The progress of a drain.
 #[derive(Debug)]
@@ -32,6 +30,8 @@ struct Progress {
     votes: u64,
     /// True if a move is in progress.
     moving: bool,
+    /// True if a move waits for a new replica to catch up. Such a move has no timeout.
+    is_catching_up: bool,
     /// The distinct reasons why moves are blocked.
     blocked: BTreeSet<String>,
 }
@@ -68,12 +68,7 @@ impl StallDetector {
     fn observe(&mut self, progress: &Progress, now: Instant) -> bool {
         let seen = Some((progress.leads, progress.votes));
         let has_changed = self.seen != seen;
-        if has_changed
-            || progress
-                .blocked
-                .iter()
-                .any(|reason| CATCHING_UP.iter().any(|text| reason.contains(text)))
-        {
+        if has_changed || progress.is_catching_up {
             self.since = now;
         }
         self.seen = seen;
@@ -114,13 +109,14 @@ fn progress(cluster: &ClusterView, node: &str) -> Progress {
     let groups = || cluster.shards.iter().map(|shard| &shard.group).chain([&cluster.meta]);
     let votes = groups().filter(|group| id.is_some_and(|id| group.voters.contains(&id))).count();
     let leads = groups().filter(|group| id.is_some() && group.leader == id).count();
-    let moves: Vec<String> = cluster.moves.iter().map(|line| dash(line)).collect();
-    let reason = |line: &String| line.split_once("blocked: ").map(|(_, why)| why.to_owned());
+    let moves = cluster.typed_moves();
+    let blocked = moves.iter().filter(|one| one.state.is_blocked());
     Progress {
         leads: leads as u64,
         votes: votes as u64,
-        moving: moves.iter().any(|line| reason(line).is_none()),
-        blocked: moves.iter().filter_map(reason).collect(),
+        moving: moves.iter().any(|one| !one.state.is_blocked()),
+        is_catching_up: moves.iter().any(|one| one.state == MoveState::CatchingUp),
+        blocked: blocked.map(|one| dash(&one.description)).collect(),
     }
 }
 
@@ -165,6 +161,20 @@ mod tests {
             message.contains("leads nothing") && message.ends_with("to take it; other"),
             "{message}"
         );
+    }
+
+    #[test]
+    fn the_state_of_a_move_decides_whatever_its_text_says() {
+        for (state, description, expected) in [
+            ("catching_up", "n4 is copying", None),
+            ("blocked", "n4 has not caught up yet", Some(11)),
+            ("moving", "blocked: n3", Some(121)),
+        ] {
+            let cluster = json!({"moves": [format!("meta: blocked: {description}")],
+                "move_details": [{"shard": null, "state": state, "description": description}]});
+            let progress = progress(&fixture(&cluster), "n3");
+            assert_eq!(seconds_until_stalled(&progress), expected, "{state}");
+        }
     }
 
     #[test]

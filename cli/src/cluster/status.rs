@@ -6,7 +6,7 @@ use api_types::{
     alertmanager::AlertView,
     cluster::{ClusterNodeView, ClusterView},
 };
-use model::NodeId;
+use model::{NodeId, ShardId, moves::MoveState};
 use tokio::time::{sleep, timeout};
 
 use super::fetch_cluster;
@@ -92,15 +92,7 @@ fn format_status(cluster: &ClusterView, output: &Output) -> String {
     summary.push_str(&output.table(&nodes(cluster)));
     summary.push('\n');
     summary.push_str(&output.table(&shards(cluster)));
-    let moves = moves(cluster);
-    if !moves.is_empty() {
-        summary.push_str("\nMoving:\n");
-        for (groups, what) in moves {
-            // The line that counts the queued groups has no description.
-            let colon = if what.is_empty() { "" } else { ": " };
-            summary.push_str(&format!("  {}{colon}{what}\n", format_groups(&groups)));
-        }
-    }
+    summary.push_str(&format_moves(cluster));
     summary.push_str(&format_restart_lock(cluster));
     if !cluster.config_drift.is_empty() {
         summary.push_str("\nWarning: configuration drift; give the nodes the same settings:\n");
@@ -124,29 +116,38 @@ fn format_restart_lock(cluster: &ClusterView) -> String {
     summary
 }
 
-/// Groups the replica moves by description, because many Raft groups often have the same move.
-fn moves(cluster: &ClusterView) -> Vec<(Vec<String>, String)> {
-    let mut summary: Vec<(Vec<String>, String)> = Vec::new();
-    for line in cluster.moves.iter().map(|line| dash(line)) {
-        let (group, what) = line.split_once(": ").unwrap_or((&line, ""));
-        match summary.iter_mut().find(|(_, known)| known == what) {
-            Some((groups, _)) => groups.push(group.to_owned()),
-            None => summary.push((vec![group.to_owned()], what.to_owned())),
+/// Formats the replica moves. Many Raft groups often have the same one, and then share a line.
+fn format_moves(cluster: &ClusterView) -> String {
+    let mut lines: Vec<(Vec<Option<ShardId>>, String)> = Vec::new();
+    let mut queued = String::new();
+    for one in cluster.typed_moves() {
+        let what = dash(&one.summary());
+        if one.state == MoveState::Queued {
+            queued += &format!("  {what}\n");
+        } else if let Some((groups, _)) = lines.iter_mut().find(|(_, known)| *known == what) {
+            groups.push(one.shard);
+        } else {
+            lines.push((vec![one.shard], what));
         }
     }
-    summary
+    let mut summary = String::new();
+    for (groups, what) in lines {
+        summary += &format!("  {}: {what}\n", format_groups(&groups));
+    }
+    summary += &queued;
+    if summary.is_empty() { summary } else { format!("\nMoving:\n{summary}") }
 }
 
-/// Formats group names as `meta`, `shard 3` or `meta, shards 0,2`.
-fn format_groups(groups: &[String]) -> String {
-    let numbers: Vec<&str> = groups.iter().filter_map(|name| name.strip_prefix("shard ")).collect();
+/// Formats groups as `meta`, `shard 3` or `meta, shards 0,2`. `None` stands for `meta`.
+fn format_groups(groups: &[Option<ShardId>]) -> String {
+    let numbers: Vec<String> = groups.iter().flatten().map(ToString::to_string).collect();
     let shards = match numbers.len() {
         0 => None,
         1 => Some(format!("shard {}", numbers[0])),
         _ => Some(format!("shards {}", numbers.join(","))),
     };
-    let others = groups.iter().filter(|name| !name.starts_with("shard ")).cloned();
-    others.chain(shards).collect::<Vec<_>>().join(", ")
+    let meta = groups.contains(&None).then(|| "meta".to_owned());
+    meta.into_iter().chain(shards).collect::<Vec<_>>().join(", ")
 }
 
 fn nodes(cluster: &ClusterView) -> TableView {

@@ -1,6 +1,9 @@
 //! `bellwether config reload`.
 
-use api_types::config::{ConfigChanges, ResourceIds};
+use api_types::{
+    config::{ConfigChanges, ResourceIds},
+    problem::ErrorCode,
+};
 use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
 
@@ -79,11 +82,11 @@ pub(super) fn list_problems(error: CliError) -> CliError {
     match error {
         CliError::Api(response) if response.status == StatusCode::UNPROCESSABLE_ENTITY => {
             let lines: Vec<_> = response.field_errors.iter().map(|one| &*one.detail).collect();
-            let title = match response.detail.split_once("; `errors`").map(|(title, _)| title) {
-                None | Some("the configuration was not reloaded") => {
+            let title = match (response.code, response.summary.as_deref()) {
+                (Some(ErrorCode::NotReloaded), _) | (_, None) => {
                     "the reload was rejected, and the previous configuration remains active"
                 }
-                Some(title) => title,
+                (_, Some(summary)) => summary,
             };
             CliError::Failed(format!(
                 "{}:\n  {}",
@@ -92,5 +95,32 @@ pub(super) fn list_problems(error: CliError) -> CliError {
             ))
         }
         other => other,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::error::ErrorResponse;
+
+    #[test]
+    fn problems_are_listed_under_the_same_title_for_new_and_older_nodes() {
+        let rejected = "the reload was rejected, and the previous configuration remains active";
+        let old = |summary| json!({"detail": format!("{summary}; `errors` lists the problems")});
+        for (mut body, title) in [
+            (json!({"detail": "reworded", "summary": "no", "code": "not_reloaded"}), rejected),
+            (
+                json!({"detail": "reworded", "summary": "version 4 is active"}),
+                "version 4 is active",
+            ),
+            (old("the configuration was not reloaded"), rejected),
+            (old("version 4 is active"), "version 4 is active"),
+        ] {
+            body["errors"] = json!([{"pointer": "", "detail": "bad"}]);
+            let status = StatusCode::UNPROCESSABLE_ENTITY;
+            let response = ErrorResponse::read(status, None, body.to_string().as_bytes());
+            let listed = list_problems(CliError::Api(response));
+            assert_eq!(listed.to_string(), format!("{title}:\n  bad"));
+        }
     }
 }

@@ -24,7 +24,8 @@ pub(super) fn page(output: &Output, resource: &Resource, now: WallTime) -> Strin
     if open.iter().any(|fault| !fault.measured) {
         let id = printable(&resource.resource_id);
         page.push_str(&format!(
-            "{INDENT}A fault that is not measured ends after a day, or with `bellwether resource dismiss {id}`.\n"
+            "{INDENT}A fault that is not measured ends within a day, unless the resource is down or not being checked.\n\
+             {INDENT}To end it now, run `bellwether resource dismiss {id}`.\n"
         ));
     }
     if !resource.ended_faults.is_empty() {
@@ -109,7 +110,8 @@ Faults
   STATUS    CODE                SUBJECT  FOR  VALUE         TEXT
   CRITICAL  disk_usage_percent  /srv     30m  95.2 %        /srv is full
   WARNING   raid                -        30m  not measured  degraded
-  A fault that is not measured ends after a day, or with `bellwether resource dismiss host:db1`.
+  A fault that is not measured ends within a day, unless the resource is down or not being checked.
+  To end it now, run `bellwether resource dismiss host:db1`.
 
 Recently ended faults
   ENDED    HOW      CODE   SUBJECT  TEXT

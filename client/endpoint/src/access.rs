@@ -19,6 +19,8 @@ use client::{
     tls::TlsOptions,
 };
 use model::{
+    Miss,
+    attempt::Cause,
     origins::{AllowedOrigin, RequestRouting},
     redact::REDACTED,
     spec::Origin,
@@ -215,7 +217,8 @@ impl HttpAccess {
     /// # Errors
     /// A file is unusable, or the URL is not allowed.
     pub async fn request(&self, method: Method, url: Url) -> Result<RequestBuilder, String> {
-        self.authorize(self.anonymous(method, url).await?).await
+        let request = async { self.authorize(self.anonymous(method, url).await?).await };
+        request.await.map_err(|failure| failure.to_string())
     }
 
     /// Sends a GET request and follows its redirects. Configured headers replace those in `defaults`.
@@ -225,10 +228,10 @@ impl HttpAccess {
     pub async fn get(&self, first: Url, defaults: HeaderMap) -> Result<Response, Failure> {
         let mut url = first.clone();
         for _ in 0..=MAX_REDIRECTS {
-            let request = self.anonymous(Method::GET, url.clone()).await;
-            let mut request = request.map_err(Failure::unreachable)?.headers(defaults.clone());
+            let request = self.anonymous(Method::GET, url.clone()).await?;
+            let mut request = request.headers(defaults.clone());
             if may_have_credentials(&first, &url) {
-                request = self.authorize(request).await.map_err(Failure::unreachable)?;
+                request = self.authorize(request).await?;
             }
             let response = send(request).await.map_err(Failure::of_request)?;
             if let (Some(Auth::OAuth2(oauth2)), StatusCode::UNAUTHORIZED) =
@@ -244,7 +247,7 @@ impl HttpAccess {
         Err(Failure::unreachable(format!("stopped after {MAX_REDIRECTS} redirects")))
     }
 
-    async fn authorize(&self, request: RequestBuilder) -> Result<RequestBuilder, String> {
+    async fn authorize(&self, request: RequestBuilder) -> Result<RequestBuilder, Failure> {
         let mut headers = HeaderMap::new();
         for (name, value) in &self.headers {
             headers.append(name, header_value(name, &Secret::text(Some(value)).await?)?);
@@ -270,10 +273,14 @@ impl HttpAccess {
         &self,
         method: Method,
         url: Url,
-    ) -> Result<RequestBuilder, String> {
+    ) -> Result<RequestBuilder, Failure> {
         self.check_origins(&url)?;
-        let address =
-            Box::pin(self.permitted_address(&url)).await.map_err(ProbeError::into_detail)?;
+        let address = Box::pin(self.permitted_address(&url)).await.map_err(|error| {
+            // An address that the policy rejects is an error of the job, and no passing fault of the node.
+            let is_rejected = error.attempt().cause == Cause::Missed(Miss::Permission);
+            let attempt = (!is_rejected).then(|| error.attempt());
+            Failure::Unreachable(error.into_detail(), attempt)
+        })?;
         // reqwest takes the name for SNI from the URL, so the real host moves to the resolver and the `Host` header.
         let Some(renamed) = self.with_server_name(&url) else {
             return Ok(self.client(address).await?.request(method, url));

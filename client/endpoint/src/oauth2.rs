@@ -11,7 +11,7 @@ use url::{
     form_urlencoded::{Serializer, byte_serialize},
 };
 
-use crate::{HttpAccess, Secret};
+use crate::{Failure, HttpAccess, Secret};
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 const MAX_RESPONSE_BYTES: usize = 1 << 20;
@@ -38,7 +38,7 @@ impl fmt::Debug for OAuth2 {
 }
 
 impl OAuth2 {
-    pub(crate) async fn token(&self) -> Result<String, String> {
+    pub(crate) async fn token(&self) -> Result<String, Failure> {
         let mut cached = self.token.lock().await;
         if let Some((token, _)) = cached.as_ref().filter(|(_, until)| Instant::now() < *until) {
             return Ok(token.clone());
@@ -48,7 +48,11 @@ impl OAuth2 {
         if fetched.is_err() {
             fetched = self.fetch(true).await;
         }
-        let fresh = fetched.map_err(|reason| format!("oauth2: cannot get a token: {reason}"))?;
+        let fresh = fetched.map_err(|failure| {
+            // A token server that refuses the connection must not pass for a target that does.
+            let attempt = failure.attempt().filter(|_| failure.is_own());
+            Failure::Unreachable(format!("oauth2: cannot get a token: {failure}"), attempt)
+        })?;
         Ok(cached.insert(fresh).0.clone())
     }
 
@@ -56,7 +60,7 @@ impl OAuth2 {
         *self.token.lock().await = None;
     }
 
-    async fn fetch(&self, is_in_form: bool) -> Result<(String, Instant), String> {
+    async fn fetch(&self, is_in_form: bool) -> Result<(String, Instant), Failure> {
         let secret = Secret::text(self.client_secret.as_ref()).await?;
         let mut request = self.access.anonymous(Method::POST, self.token_url.clone()).await?;
         let mut params = self.params.clone();
@@ -69,7 +73,7 @@ impl OAuth2 {
         }
         let form = Serializer::new(String::new()).extend_pairs(params).finish();
         let request = request.header(CONTENT_TYPE, "application/x-www-form-urlencoded").body(form);
-        let mut response = request.timeout(TIMEOUT).send().await.map_err(describe_chain)?;
+        let mut response = request.timeout(TIMEOUT).send().await.map_err(Failure::of_request)?;
         let body = read_body(&mut response, MAX_RESPONSE_BYTES).await.map_err(describe_chain)?;
         let body: Value = serde_json::from_slice(&body.unwrap_or_default()).unwrap_or_default();
         // Only the error code is reported, because the rest of the response may repeat the secret.

@@ -1,6 +1,9 @@
 //! Reads responses, and describes failures without credentials.
 
-use client::http::{Redactor, describe_chain, read_body};
+use client::{
+    error::own_fault,
+    http::{Redactor, describe_chain, read_body},
+};
 use model::{attempt::Attempt, redact::REDACTED};
 use reqwest::Response;
 use serde::{Deserialize, Serialize};
@@ -42,6 +45,18 @@ impl Failure {
             Self::Unreachable(_, attempt) => *attempt,
             Self::Final(_) => None,
         }
+    }
+
+    /// Returns true if the sender is at fault, so that the failure says nothing about the server.
+    #[must_use]
+    pub fn is_own(&self) -> bool {
+        self.attempt().and_then(own_fault).is_some()
+    }
+}
+
+impl From<String> for Failure {
+    fn from(reason: String) -> Self {
+        Self::unreachable(reason)
     }
 }
 

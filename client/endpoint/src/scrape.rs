@@ -8,10 +8,10 @@ use std::{
     time::{Duration, Instant},
 };
 
-use client::http::read_body;
+use client::{dns::system, error::with_blame, http::read_body};
 use model::{
     Millis, WallTime,
-    attempt::{Attempt, Cause, Phase},
+    attempt::{Attempt, Cause, Phase, Timing},
 };
 use reqwest::{
     Response,
@@ -23,6 +23,7 @@ use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore},
     time::timeout,
 };
+use url::Url;
 
 use crate::{Failure, HttpAccess, describe_error, too_long};
 
@@ -34,6 +35,8 @@ pub const NO_PROXY_ON_AGENTS: &str =
 /// Scrapes start in groups, this many milliseconds apart, because one that wakes the node alone finds the CPU's caches
 /// cold. Larger groups would show in `scrape_duration_seconds`.
 const PHASE_STEP_MS: u64 = 100;
+/// A shorter stall is the normal noise of a shared machine, as for checks.
+const MIN_SUBTRACTED_STALL: Duration = Duration::from_millis(100);
 const TIMEOUT_HEADER: HeaderName = HeaderName::from_static("x-prometheus-scrape-timeout-seconds");
 
 /// The request for one page of metrics.
@@ -120,7 +123,8 @@ pub fn until_next_slot(now: WallTime, interval: Millis, phase: u64) -> Millis {
 }
 
 impl PageRequest {
-    /// Sends the request, and takes one of `body_reads` before it reads the body.
+    /// Sends the request, and takes one of `body_reads` before it reads the body. `stalled` returns the time for which
+    /// this process has stood still since the call.
     ///
     /// # Errors
     /// There is no complete and successful response in time.
@@ -128,23 +132,59 @@ impl PageRequest {
         &self,
         access: &HttpAccess,
         body_reads: &Arc<Semaphore>,
+        stalled: impl Fn() -> Duration,
     ) -> Result<Fetched, Failure> {
-        let url = self.url.parse().map_err(|error| {
+        let began = Instant::now();
+        let fetched = self.fetch(access, body_reads).await;
+        self.timed(fetched, began.elapsed(), stalled())
+    }
+
+    /// Keeps a stall from passing for the target's response time or timeout, and says whose fault a failure is.
+    fn timed(
+        &self,
+        fetched: Result<Fetched, Failure>,
+        took: Duration,
+        stalled: Duration,
+    ) -> Result<Fetched, Failure> {
+        match fetched {
+            Ok(fetched) if stalled >= MIN_SUBTRACTED_STALL => {
+                Ok(Fetched { duration: fetched.duration.saturating_sub(stalled), ..fetched })
+            }
+            Err(Failure::Unreachable(reason, Some(attempt))) => {
+                let timing = Timing {
+                    timeout: self.timeout,
+                    extension: Millis(0),
+                    took: Millis::of(took),
+                    stalled: Millis::of(stalled),
+                };
+                let attempt = Some(Attempt { timing: Some(timing), ..attempt });
+                Err(Failure::Unreachable(with_blame(reason, attempt), attempt))
+            }
+            other => other,
+        }
+    }
+
+    async fn fetch(
+        &self,
+        access: &HttpAccess,
+        body_reads: &Arc<Semaphore>,
+    ) -> Result<Fetched, Failure> {
+        let url: Url = self.url.parse().map_err(|error| {
             Failure::Final(format!("the address of the target is not a valid URL: {error}"))
         })?;
-        let late = |phase| {
-            let attempt = Attempt::new(phase, Cause::TimedOut);
+        let late = |attempt| {
             Failure::Unreachable(format!("no response within {}", self.timeout), Some(attempt))
         };
         let limit = self.timeout.as_duration();
         let began = Instant::now();
-        let response = timeout(limit, Box::pin(access.get(url, self.headers()))).await;
-        let response = response.map_err(|_| late(Phase::Waiting))??;
+        let host = url.host_str().filter(|_| access.proxy.is_none());
+        let request = Box::pin(access.get(url.clone(), self.headers()));
+        let response = system::timeout(host, limit, request).await.map_err(late)??;
         let used = began.elapsed();
         let permit = Arc::clone(body_reads).acquire_owned().await.ok();
         let resumed = Instant::now();
         let page = timeout(limit.saturating_sub(used), self.read(response)).await;
-        let page = page.map_err(|_| late(Phase::Body))??;
+        let page = page.map_err(|_| late(Attempt::new(Phase::Body, Cause::TimedOut)))??;
         Ok(Fetched { page, duration: used + resumed.elapsed(), permit })
     }
 
@@ -192,5 +232,29 @@ mod base64_in_json {
             return STANDARD.decode(String::deserialize(input)?).map_err(Error::custom);
         }
         Vec::deserialize(input)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_timeout_is_our_own_fault_only_after_a_stall() {
+        let timeout = Millis::from_secs(10);
+        let request = PageRequest {
+            url: String::new(),
+            accept: String::new(),
+            wants_gzip: false,
+            timeout,
+            max_bytes: 0,
+        };
+        for (stalled, is_own) in [(Duration::ZERO, false), (Duration::from_secs(9), true)] {
+            let attempt = Attempt::new(Phase::Waiting, Cause::TimedOut);
+            let late = Err(Failure::Unreachable("late".to_owned(), Some(attempt)));
+            let failure = request.timed(late, timeout.as_duration(), stalled).err().unwrap();
+            assert_eq!(failure.is_own(), is_own);
+            assert_eq!(failure.to_string().contains("Bellwether's side"), is_own);
+        }
     }
 }

@@ -8,6 +8,7 @@ use bytes::{BufMut, Bytes, BytesMut};
 use client::{
     Budget, Client, Phase, ProbeError,
     dial::Endpoint,
+    error::own_fault,
     timings::Timings,
     tls::{Identity, Peer},
 };
@@ -137,9 +138,10 @@ async fn dial(
 
 fn unavailable(address: &str, error: ProbeError) -> Error {
     let attempt = Some(Box::new(error.attempt()));
+    let remedy = own_fault(error.attempt()).unwrap_or(CHECK_LISTENER);
     // The TLS client names the key that checks use.
     let problem = error.into_detail().replace("client_cert_file", "tls.cert_file and tls.key_file");
-    Error { attempt, ..Error::new(ErrorKind::Unavailable, address, problem, CHECK_LISTENER) }
+    Error { attempt, ..Error::new(ErrorKind::Unavailable, address, problem, remedy) }
 }
 
 fn encode<R: Request>(request: &R, version: i16, correlation_id: i32) -> Result<BytesMut, String> {

@@ -20,7 +20,7 @@ use super::{Builder, Proxy, describe};
 use crate::{
     Budget, Client, Phase, ProbeError,
     dial::{Endpoint, Host},
-    error::{cause, chain, unreached},
+    error::{ResolveError, attempt_of, cause, unreached},
     timings::Timings,
 };
 
@@ -68,7 +68,7 @@ impl Builder {
             // Plain HTTP must work on a system without CAs.
             self.ca_certificates = Some(Vec::new());
         }
-        let timeout = self.connect_timeout.unwrap_or(RESOLVE_TIMEOUT);
+        let timeout = self.resolve_timeout().unwrap_or(RESOLVE_TIMEOUT);
         let resolver = PolicyResolver { client: Arc::clone(client), declared, port, timeout };
         let http = self.into_reqwest().and_then(|builder| builder.dns_resolver(resolver).build());
         let http = http.map_err(|error| {
@@ -117,28 +117,18 @@ pub fn probe_error(error: reqwest::Error) -> ProbeError {
 /// Returns the attempt behind a failed request of any client.
 #[must_use]
 pub fn attempt(error: &reqwest::Error) -> Attempt {
-    if let Some(ResolveError(error)) = cause(error) {
-        return error.attempt();
-    }
     let phase = if error.is_connect() { Phase::Connecting } else { Phase::Waiting };
     let origin = error.url().map(|url| url.origin().ascii_serialization()).unwrap_or_default();
-    let mut io_errors = chain(error).filter_map(|error| error.downcast_ref::<io::Error>());
-    if let Some(of_socket) = io_errors.find(|error| error.raw_os_error().is_some()) {
-        return ProbeError::io(of_socket, phase, origin).attempt();
+    if let Some(attempt) = attempt_of(error, phase, &origin) {
+        return attempt;
     }
     let (phase, cause) = match error {
-        // The system's resolver reports an unknown name and its own failure with the same type.
-        _ if error.is_dns() => (Phase::Resolving, Cause::NoAddress),
         _ if error.is_timeout() => (phase, Cause::TimedOut),
         _ if cause::<rustls::Error>(error).is_some() => (Phase::Handshake, Cause::BadResponse),
         _ => (phase, Cause::Closed),
     };
     unreached(phase, cause, origin)
 }
-
-#[derive(Debug, thiserror::Error)]
-#[error("{}", .0.clone().into_detail())]
-struct ResolveError(ProbeError);
 
 #[derive(Clone)]
 struct PolicyResolver {

@@ -16,7 +16,7 @@ use rustls::{
 };
 use serde::Deserialize;
 
-use super::pem::strict_certificates;
+use super::{pem::strict_certificates, verifier::ClusterTime};
 use crate::file_threads::SINK_FILE_THREADS;
 
 /// A file of [`TlsFiles`] that cannot be used.
@@ -58,8 +58,8 @@ impl TlsFiles {
     }
 
     fn read(&self) -> Result<Arc<ClientConfig>, TlsFilesError> {
-        let builder = ClientConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()));
-        let builder = builder
+        let provider = Arc::new(aws_lc_rs::default_provider());
+        let builder = ClientConfig::builder_with_details(provider, Arc::new(ClusterTime))
             .with_safe_default_protocol_versions()
             .map_err(|error| unusable("TLS", error.to_string(), "check the node's log"))?
             .with_root_certificates(self.roots()?);

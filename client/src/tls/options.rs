@@ -60,6 +60,22 @@ impl TlsOptions {
         self.build(false)
     }
 
+    /// Verifies the chain that `host` has presented, as DER, to a library that accepts no configuration. That library
+    /// must have verified the handshake's signature.
+    ///
+    /// # Errors
+    /// The server is not trusted, or the CA file is invalid.
+    pub fn verify(&self, chain: Vec<Vec<u8>>, host: &str) -> Result<(), String> {
+        let verification = self.verification(&aws_lc_rs::default_provider(), true)?;
+        let Verification::Immediate(trust) = verification else { return Ok(()) };
+        let chain: Vec<_> = chain.into_iter().map(CertificateDer::from).collect();
+        let (leaf, others) = chain.split_first().ok_or("the server has no certificate")?;
+        trust.verify(leaf, others, &Identity::new(host)?.name).map_err(|error| match error {
+            Error::General(reason) => reason,
+            other => other.to_string(),
+        })
+    }
+
     /// Returns the client certificate, without its issuers.
     #[must_use]
     pub fn client_certificate(&self) -> Option<CertificateDer<'static>> {

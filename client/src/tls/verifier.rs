@@ -7,6 +7,7 @@ use rustls::{
     pki_types::{
         CertificateDer, ServerName, SignatureVerificationAlgorithm, TrustAnchor, UnixTime,
     },
+    time_provider::TimeProvider,
 };
 use webpki::{
     EndEntityCert, Error, InvalidNameContext, KeyUsage, VerifiedPath, anchor_from_trusted_cert,
@@ -135,6 +136,16 @@ impl ChainVerifier {
     fn anchor_expiry(&self, path: &VerifiedPath<'_>) -> Option<&Expiry> {
         let index = self.anchors.iter().position(|anchor| anchor == path.anchor())?;
         self.expiries.get(index)
+    }
+}
+
+/// Gives the verifier of rustls the same time.
+#[derive(Debug)]
+pub(super) struct ClusterTime;
+
+impl TimeProvider for ClusterTime {
+    fn current_time(&self) -> Option<UnixTime> {
+        Some(now())
     }
 }
 

@@ -44,12 +44,23 @@ impl Health {
     pub fn set_estimates(&mut self, estimates: &Estimates, now: ShardTime) {
         let stored = || Box::new((estimates.clone(), now.plus(ADAPTIVE_TTL)));
         self.estimates = (!estimates.metrics.is_empty()).then(stored);
+        self.pad_estimates();
+    }
+
+    /// Stores empty estimates for as long as `violations` follows them: the binary form can omit only its last fields.
+    pub(super) fn pad_estimates(&mut self) {
+        if self.violations.is_empty() {
+            self.estimates.take_if(|stored| stored.0.metrics.is_empty());
+        } else if self.estimates.is_none() {
+            self.estimates = Some(Box::new((Estimates::default(), ShardTime(0))));
+        }
     }
 
     /// Returns the latest estimates.
     #[must_use]
     pub fn estimates(&self) -> Option<&Estimates> {
-        self.estimates.as_deref().map(|(estimates, _)| estimates)
+        let (estimates, _) = self.estimates.as_deref()?;
+        (!estimates.metrics.is_empty()).then_some(estimates)
     }
 
     pub(super) fn expire_adaptive_limits(&mut self, now: ShardTime) {

@@ -213,6 +213,8 @@ impl Resource {
         let mut copy = self.clone();
         if rules < FAULT_RULES {
             copy.state.metrics.facts = None;
+            copy.state.health.violations.clear();
+            copy.state.health.pad_estimates();
             for tracked in copy.state.health.seen.iter_mut().flat_map(|seen| &mut seen.faults) {
                 tracked.fault.detail = None;
             }
@@ -283,9 +285,6 @@ impl Health {
         id: (&str, Option<&str>),
         metrics: &Metrics,
     ) {
-        if let Some(state) = self.thresholds.get_mut(id.0).filter(|state| state.is_unmeasured()) {
-            *state = ThresholdState::default();
-        }
         let tracked = self.seen.iter_mut().flat_map(|seen| &mut seen.faults);
         for tracked in tracked.filter(|tracked| tracked.fault.id() == id) {
             tracked.fault = tracked.fault.clone().unmeasured();

@@ -3,6 +3,7 @@
 //! The health decides the status, and this follows it. Each origin of faults lists what it finds now, and gives the
 //! [`Fate`] of the faults that it no longer finds.
 
+mod causes;
 mod check;
 mod source;
 #[cfg(test)]
@@ -16,7 +17,7 @@ use crate::{
     Resource, Severity, ShardTime, WallTime,
     fault::{EndedFault, Ending, MAX_UNMEASURED, OpenFault},
     observation::MAX_FAULTS,
-    schema_evolution,
+    pause, schema_evolution,
 };
 
 /// Number of ended faults that a resource retains, beyond those that no event has carried yet.
@@ -57,6 +58,10 @@ struct Entry {
     present: u32,
     /// Consecutive results without it.
     absent: u32,
+    /// The time since which it has been open and CRITICAL.
+    critical_since: Option<WallTime>,
+    /// The time of the first input that did not measure it.
+    unmeasured_since: Option<WallTime>,
 }
 
 schema_evolution::extensible!(Entry, "Entry");
@@ -103,6 +108,21 @@ impl Resource {
                 fault.is_news = false;
             }
         }
+    }
+
+    /// Returns the input that dismisses the fault with this code and subject.
+    #[must_use]
+    pub fn dismissal(&self, code: &str, subject: Option<&str>) -> Input {
+        // A lost subject has a level of its own, and does not depend on that of its metric.
+        let is_lost = |id| self.state.health.lost_violations().any(|lost| lost.id() == id);
+        let entries = self.state.faults.iter().flat_map(|faults| &faults.entries);
+        let remaining = entries
+            .filter(|entry| entry.is_open && entry.is_of(code))
+            .filter(|entry| entry.fault.id() != (code, subject) && !is_lost(entry.fault.id()))
+            .map(|entry| entry.fault.severity)
+            .max();
+        let metrics = self.state.metrics.clone();
+        Input::Dismissed(code.to_owned(), subject.map(str::to_owned), metrics, remaining)
     }
 
     /// Returns the faults that have ended since the last call, for an event.
@@ -178,6 +198,14 @@ impl Entry {
         }
     }
 
+    /// Returns the fate of a fault that was not measured, and on which the status does not depend.
+    fn unmeasured_or_expired(&self, now: WallTime) -> Fate {
+        match self.unmeasured_since {
+            Some(since) if now.since(since) >= MAX_UNMEASURED => Fate::Ends(Ending::NoData),
+            Some(_) | None => Fate::Unmeasured,
+        }
+    }
+
     /// Returns true if `finer` may describe this fault more exactly.
     fn is_refined_by(&self, origin: Origin, finer: &OpenFault) -> bool {
         self.is_open
@@ -204,15 +232,26 @@ impl Update<'_> {
             let coarse = coarse.filter(|_| !is_coarse);
             let mut is_open = false;
             let mut present = 1;
+            let mut critical_since = None;
             if let Some(index) = same.or(coarse) {
                 let known = &self.previous[index];
                 fault.since = known.fault.since;
                 fault.is_news &= same.is_some() && known.fault.is_news;
                 is_open = known.is_open;
                 present = known.present.saturating_add(1);
+                critical_since = known.critical_since;
                 refined.push(index);
             }
-            let entry = Entry { fault, origin, is_open, is_coarse, present, absent: 0 };
+            let entry = Entry {
+                fault,
+                origin,
+                is_open,
+                is_coarse,
+                present,
+                absent: 0,
+                critical_since,
+                unmeasured_since: None,
+            };
             self.faults.entries.push(entry);
         }
         let mut indexes = 0..;
@@ -230,6 +269,7 @@ impl Update<'_> {
                 _ if !entry.is_open => {}
                 Fate::Unmeasured => {
                     entry.fault.is_measured = false;
+                    entry.unmeasured_since.get_or_insert(self.now);
                     self.faults.entries.push(entry);
                 }
                 // The status is held, so the faults that come and go are as well.
@@ -247,7 +287,7 @@ impl Update<'_> {
     }
 
     fn dismissal(&mut self, input: &Input) {
-        let Input::Dismissed(code, subject, _) = input else { return };
+        let Input::Dismissed(code, subject, ..) = input else { return };
         let id = (code.as_str(), subject.as_deref());
         let dismissed: Vec<_> = self.previous.extract_if(.., |it| it.fault.id() == id).collect();
         for entry in dismissed {
@@ -280,7 +320,15 @@ impl Update<'_> {
     }
 
     fn finish(mut self) -> TrackedFaults {
+        // Sources and jobs go on reporting during a pause.
+        let is_stopped = self.resource.spec.check.is_probed()
+            && pause::stops_check(self.resource, self.health.rules);
         let faults = &mut self.faults;
+        for entry in &mut faults.entries {
+            let is_critical = entry.is_open && entry.fault.severity == Severity::Critical;
+            entry.critical_since = is_critical.then_some(entry.critical_since.unwrap_or(self.now));
+            entry.fault.is_measured &= !is_stopped;
+        }
         if faults.entries.len() > MAX_ENTRIES {
             let rank = |entry: &Entry| std::cmp::Reverse((entry.is_open, entry.fault.severity));
             faults.entries.sort_by_key(rank);

@@ -36,6 +36,7 @@ impl Health {
             })
         };
         self.thresholds.values().all(|state| state.level.is_none() && state.warning_since.is_none())
+            && self.violations.is_empty()
             && metrics.iter().all(is_within)
     }
 }

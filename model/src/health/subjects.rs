@@ -7,20 +7,21 @@ use crate::{Metrics, Policy, legacy_text};
 const SUBJECT_RULES: u32 = 7;
 
 impl Health {
-    /// Returns the worst subject that the last result gave to a metric.
+    /// Returns the worst subject of a metric in the last result that measured it.
     pub(super) fn subject<'a>(
         &'a self,
         policy: &Policy,
         metrics: &'a Metrics,
         metric: &'a str,
     ) -> Option<&'a str> {
-        match &metrics.facts {
+        let reported = match &metrics.facts {
             Some(facts) => facts.subjects_of(metric).next().map(|subject| subject.name.as_str()),
             None if self.rules >= SUBJECT_RULES => {
                 legacy_text::subjects::find(self.streak.reason(), policy, metric)
             }
             None => None,
-        }
+        };
+        reported.or_else(|| self.last_subject(metric))
     }
 
     /// Returns the message of the last result without the subjects that an older check appends.

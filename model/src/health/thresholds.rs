@@ -60,6 +60,7 @@ impl Health {
             return Vec::new();
         }
         self.expire_adaptive_limits(now);
+        self.follow_subjects(policy, metrics);
         let named = policy
             .thresholds
             .iter()
@@ -72,7 +73,9 @@ impl Health {
             let state = self.thresholds.entry(name.to_owned()).or_default();
             *state = state.observe(&limit, value, now);
         }
-        self.expire_missing(policy, now, metrics)
+        let gone = self.expire_missing(policy, now, metrics);
+        self.update_violations(policy, now, metrics);
+        gone
     }
 
     /// Handles missing metrics, which prove neither a violation nor a recovery. Once a metric has been missing for
@@ -138,6 +141,12 @@ impl Health {
             let is_unmeasured = self.tracks_faults() && self.thresholds[name].is_unmeasured();
             let note = if is_unmeasured { UNMEASURED_NOTE } else { "" };
             parts.push(self.violation(policy, (name, metrics), limit, level) + note);
+        }
+        for lost in self.lost_violations() {
+            let (metric, subject) = lost.id();
+            let Some(limit) = policy.threshold_for(metric) else { continue };
+            let text = self.describe_violation((metric, None), subject, limit, lost.level);
+            parts.push(text + UNMEASURED_NOTE);
         }
         if parts.is_empty() {
             parts.push(self.message(policy));

@@ -9,13 +9,21 @@ pub struct Metric {
     pub unit: &'static str,
     /// Its description.
     pub about: &'static str,
+    /// The setting without which a check does not measure it, for the report on a threshold that has no effect.
+    pub needs: Option<&'static str>,
 }
 
 impl Metric {
     /// Creates a description.
     #[must_use]
     pub const fn new(name: &'static str, unit: &'static str, about: &'static str) -> Self {
-        Self { name, unit, about }
+        Self { name, unit, about, needs: None }
+    }
+
+    /// Marks a metric that only some checks of its kind have. `setting` completes "it needs".
+    #[must_use]
+    pub const fn needing(self, setting: &'static str) -> Self {
+        Self { needs: Some(setting), ..self }
     }
 }
 

@@ -19,6 +19,7 @@ pub struct Detail {
     limit: Option<f64>,
     is_unmeasured: bool,
     ending: Option<Ending>,
+    code: Option<String>,
 }
 
 schema_evolution::extensible!(Detail, "Detail");
@@ -29,6 +30,7 @@ impl Eq for Detail {}
 impl Detail {
     pub(super) fn sanitize(&mut self) {
         self.subject = self.subject.as_deref().map(subject_name);
+        self.code = self.code.as_deref().map(subject_name);
         self.value = self.value.filter(|value| value.is_finite());
         self.limit = self.limit.filter(|limit| limit.is_finite());
     }
@@ -39,6 +41,14 @@ impl Fault {
     #[must_use]
     pub fn about(mut self, subject: impl AsRef<str>) -> Self {
         self.detail.get_or_insert_default().subject = Some(subject_name(subject.as_ref()));
+        self
+    }
+
+    /// Sets a code other than the name, for a rule whose levels have released names. Those cannot change, because each
+    /// holds a stored timer.
+    #[must_use]
+    pub fn with_code(mut self, code: &str) -> Self {
+        self.detail.get_or_insert_default().code = Some(code.to_owned());
         self
     }
 
@@ -89,12 +99,13 @@ impl Fault {
         self.detail.as_ref()?.limit
     }
 
-    /// Returns the identity: the code and the subject. The code is the name without `:warning` or `:critical`, by which
-    /// the two limits of one fault get a timer each.
+    /// Returns the identity: the code and the subject. By default, the code is the name without `:warning` or
+    /// `:critical`, by which the two limits of one fault get a timer each.
     #[must_use]
     pub fn id(&self) -> (&str, Option<&str>) {
-        let code = [":warning", ":critical"].iter().find_map(|level| self.name.strip_suffix(level));
-        (code.unwrap_or(&self.name), self.subject())
+        let code = self.detail.as_ref().and_then(|detail| detail.code.as_deref());
+        let stem = [":warning", ":critical"].iter().find_map(|level| self.name.strip_suffix(level));
+        (code.or(stem).unwrap_or(&self.name), self.subject())
     }
 
     /// Returns true if it is unmeasured and has no status, because the resource as a whole cannot be measured.
@@ -105,7 +116,7 @@ impl Fault {
     /// Returns true if the details are equal apart from the value, which changes too often to be stored each time.
     pub(super) fn has_details_of(&self, other: &Self) -> bool {
         let details = |it: &Self| (it.limit(), it.is_unmeasured(), it.ending());
-        self.subject() == other.subject() && details(self) == details(other)
+        self.id() == other.id() && details(self) == details(other)
     }
 
     /// Returns true if the subject can no longer be measured.

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::{Metrics, Millis, Outcome, health::Input, observation::SourceObservation};
+use crate::{Metrics, Millis, Outcome, Severity, health::Input, observation::SourceObservation};
 
 #[derive(Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "snake_case", deny_unknown_fields)]
@@ -38,6 +38,7 @@ enum InputJson {
         code: String,
         subject: Option<String>,
         metrics: Metrics,
+        remaining: Option<Severity>,
     },
 }
 
@@ -68,7 +69,9 @@ impl From<Input> for InputJson {
             Input::Seen(observation) => Self::Seen { sighting: observation },
             Input::Still => Self::Still {},
             Input::Alone => Self::Alone {},
-            Input::Dismissed(code, subject, metrics) => Self::Dismissed { code, subject, metrics },
+            Input::Dismissed(code, subject, metrics, remaining) => {
+                Self::Dismissed { code, subject, metrics, remaining }
+            }
         }
     }
 }
@@ -92,8 +95,8 @@ impl From<InputJson> for Input {
             InputJson::Seen { sighting: observation } => Self::Seen(observation),
             InputJson::Still {} => Self::Still,
             InputJson::Alone {} => Self::Alone,
-            InputJson::Dismissed { code, subject, metrics } => {
-                Self::Dismissed(code, subject, metrics)
+            InputJson::Dismissed { code, subject, metrics, remaining } => {
+                Self::Dismissed(code, subject, metrics, remaining)
             }
         }
     }

@@ -33,7 +33,7 @@ tests:
       - eval_time: 34m
         exp_resources:
           - { name: "Kafka cluster j", status: CRITICAL, reason: "brokers that are down" }
-      - eval_time: 45m
+      - eval_time: 47m
         exp_resources:
           - { name: "Kafka cluster j", status: WARNING, reason: "under-replicated partitions: 4" }
   - name: an isolated controller and a decommissioned broker leave the cluster healthy

@@ -1,15 +1,28 @@
 //! Runs each kind of check under each fault of the monitor's own side. None may blame the target (SEMANTICS 4).
 
+mod sources;
 mod target;
 
-use std::{collections::BTreeSet, net::UdpSocket, process::Command, time::Duration};
+use std::{
+    collections::BTreeSet,
+    net::UdpSocket,
+    process::Command,
+    sync::atomic::{AtomicI64, Ordering::Relaxed},
+    time::Duration,
+};
 
 use actors::Pool;
-use client::{Client, dns::Resolver, secrets::Secrets};
+use client::{
+    Client,
+    dns::Resolver,
+    http::Builder,
+    secrets::Secrets,
+    tls::{TlsFiles, TlsOptions, strict_certificates},
+};
 use futures_util::future::join_all;
 use kit::{ProbeResult, Probes, Shared};
 use model::{
-    Miss, Outcome, ResourceSpec,
+    Miss, Outcome, ResourceSpec, WallTime,
     attempt::{Cause, Side},
     decode::Problems,
     spec::{Defaults, Origin, SpecDecoder},
@@ -33,7 +46,7 @@ enum Reach {
     Network(Value),
     /// It reads this machine, or waits for reports, so no route, port or resolver is involved.
     Local,
-    /// A source, whose own resource is the monitor's connection to an API and not a target.
+    /// A source, whose own resource is the monitor's connection to an API and not a target; see [`sources`].
     Source,
 }
 
@@ -64,8 +77,7 @@ fn reach(kind: &str, target: &Target) -> Reach {
     })
 }
 
-/// Declares one check of each kind that uses the network.
-fn network_checks(target: &Target) -> Vec<ResourceSpec> {
+fn declare(declaration: &Value) -> ResourceSpec {
     let decoder = SpecDecoder {
         kinds: KINDS,
         defaults: &Defaults::default(),
@@ -74,14 +86,18 @@ fn network_checks(target: &Target) -> Vec<ResourceSpec> {
         region: None,
         secrets: &BTreeSet::new(),
     };
-    let declare = |kind: &str| {
+    let problems = Problems::default();
+    let spec = decoder.decode(declaration, "", None, &problems);
+    spec.unwrap_or_else(|| panic!("{declaration}: {:?}", problems.into_vec()))
+}
+
+/// Declares one check of each kind that uses the network.
+fn network_checks(target: &Target) -> Vec<ResourceSpec> {
+    let check = |kind: &str| {
         let Reach::Network(keys) = reach(kind, target) else { return None };
-        let declaration = json!({"type": "ENDPOINT", "name": kind, "check": {kind: keys}});
-        let problems = Problems::default();
-        let spec = decoder.decode(&declaration, "", None, &problems);
-        Some(spec.unwrap_or_else(|| panic!("{kind}: {:?}", problems.into_vec())))
+        Some(declare(&json!({"type": "ENDPOINT", "name": kind, "check": {kind: keys}})))
     };
-    KINDS.iter().filter_map(|kind| declare(kind.name)).collect()
+    KINDS.iter().filter_map(|kind| check(kind.name)).collect()
 }
 
 /// Like [`network_checks`], for tests in which packets are sent. Where ICMP is not permitted, `icmp` would connect to
@@ -145,6 +161,7 @@ async fn semantics_4_without_a_route_every_kind_is_missed() {
     let specs = network_checks(&target);
     let probes = probes_with_address("fe80::1%gone0");
     assert_all_missed(&run(&probes, &specs, LONG_TIMEOUT).await, Miss::NoRoute);
+    sources::assert_all_missed(&probes, &target, Miss::NoRoute).await;
 }
 
 #[tokio::test]
@@ -152,8 +169,11 @@ async fn semantics_4_without_a_resolver_every_kind_is_missed() {
     let target = Target::start();
     let specs = network_checks(&target);
     let silent = UdpSocket::bind("127.0.0.1:0").unwrap();
-    let probes = probes(Resolver::fixed(&[silent.local_addr().unwrap()], "", "search ."));
-    assert_all_missed(&run(&probes, &specs, 6 * SHORT_TIMEOUT).await, Miss::Resolver);
+    let probes = |settings| probes(Resolver::fixed(&[silent.local_addr().unwrap()], "", settings));
+    assert_all_missed(&run(&probes("search ."), &specs, 6 * SHORT_TIMEOUT).await, Miss::Resolver);
+    // Sources have long timeouts of their own.
+    let impatient = probes("search .\noptions timeout:1 attempts:1");
+    sources::assert_all_missed(&impatient, &target, Miss::Resolver).await;
 }
 
 /// Using up the ports takes a network namespace. The limit on descriptors makes the same step fail.
@@ -168,8 +188,13 @@ async fn semantics_4_without_a_free_socket_every_kind_is_missed() {
     let limit = getrlimit(Resource::Nofile);
     setrlimit(Resource::Nofile, Rlimit { current: Some(0), ..limit }).unwrap();
     let results = run(&probes, &specs, LONG_TIMEOUT).await;
+    sources::assert_all_missed(&probes, &target, Miss::Resources).await;
+    let kubernetes = sources::run(&probes, "kubernetes", &target).await;
     setrlimit(Resource::Nofile, limit).unwrap();
     assert_all_missed(&results, Miss::Resources);
+    if let Some(result) = kubernetes {
+        assert!(format!("{result:?}").contains("Bellwether's side"), "{result:?}");
+    }
 }
 
 #[tokio::test]
@@ -186,6 +211,33 @@ async fn semantics_4_a_pause_is_no_timeout_and_no_response_time_of_any_kind() {
         assert!(outcome.is_passed(), "{kind}: {result:?}");
         let duration = metrics.get("duration_ms").unwrap_or_default();
         assert!(duration < PAUSE.as_secs_f64() * 500.0, "{kind}: {result:?}");
+    }
+}
+
+/// With a short timeout, all checks may be missed. These outlast the pause, so each must have a result.
+#[tokio::test]
+async fn semantics_4_a_pause_within_the_timeout_is_taken_out_of_the_response_times() {
+    const TIMED: [&str; 4] = ["http", "http_steps", "tls", "tcp"];
+    const PAUSE: Duration = Duration::from_secs(3);
+    if !is_alone() {
+        return;
+    }
+    client::clock::follow(|| TRUE_TIME);
+    let target = Target::start();
+    let mut specs = sending_checks(&target);
+    specs.retain(|spec| TIMED.contains(&spec.check.kind()));
+    let probes = probes_with_address("127.0.0.1");
+    let pause = async { std::thread::sleep(PAUSE) };
+    let (results, ()) = tokio::join!(biased; run(&probes, &specs, LONG_TIMEOUT), pause);
+    assert_eq!(results.len(), TIMED.len());
+    let half = PAUSE.as_secs_f64() * 500.0;
+    for (kind, result) in results {
+        let (outcome, metrics) = result.measured().unwrap_or_else(|| panic!("{kind}: {result:?}"));
+        let measured = metrics.facts().uncorrected.get("duration_ms");
+        assert!(outcome.is_passed(), "{kind}: {result:?}");
+        assert!(measured.is_some_and(|time| *time > half), "{kind} was not paused: {result:?}");
+        let mut times = metrics.iter().filter(|(name, _)| name.contains("_ms"));
+        assert!(times.all(|(_, time)| time < half), "{kind}: {result:?}");
     }
 }
 
@@ -207,5 +259,37 @@ async fn semantics_4_a_wrong_clock_is_no_fault_of_any_kind() {
                 "{kind}: {reason}"
             );
         }
+    }
+    for kind in ["inventory", "kafka"] {
+        let result = sources::run(&probes_with_address("127.0.0.1"), kind, &target).await;
+        assert!(!format!("{result:?}").contains("certificate"), "{kind}: {result:?}");
+    }
+}
+
+#[tokio::test]
+async fn receivers_sinks_and_mail_verify_certificates_by_the_clusters_time() {
+    /// 2004-11-09, after the end of the target's certificate.
+    const LATER: i64 = 1_100_000_000_000;
+    static NOW: AtomicI64 = AtomicI64::new(0);
+    if !is_alone() {
+        return;
+    }
+    client::clock::follow(|| WallTime(NOW.load(Relaxed)));
+    let target = Target::start();
+    let url = format!("https://{HOST}:{}/", target.tls_port);
+    let pem = std::fs::read(&target.ca_file).unwrap();
+    let chain = vec![strict_certificates(&pem).unwrap()[0].to_vec()];
+    let options = TlsOptions { ca: Some(pem), ..TlsOptions::default() };
+    let files = TlsFiles { ca_file: Some(target.ca_file.clone()), ..TlsFiles::default() };
+    for (now, is_valid) in [(TRUE_TIME.0, true), (LATER, false)] {
+        NOW.store(now, Relaxed);
+        let plain = Builder { connect_to: Some("127.0.0.1".to_owned()), ..Builder::default() };
+        let of_receiver = plain.clone().with_tls(&options).unwrap();
+        let of_sink = Builder { tls: Some(files.load().await.unwrap()), ..plain };
+        for builder in [of_receiver, of_sink] {
+            let response = builder.build().unwrap().get(&url).send().await;
+            assert_eq!(response.is_ok(), is_valid, "{response:?}");
+        }
+        assert_eq!(options.verify(chain.clone(), HOST).is_ok(), is_valid);
     }
 }

@@ -122,6 +122,10 @@ fn describe(problem: Problem, node: &str, region: Option<&str>) -> NodeProblem {
             NodeProblem::new(OwnProblem::ExternalHistoryFailing, summary)
                 .with_subjects([format!("{reason:.300}")])
         }
+        Problem::ScrapesMissed { target } => {
+            let summary = "targets are not scraped, and the fault is on Bellwether's side";
+            NodeProblem::new(OwnProblem::ScrapesMissed, summary).with_subjects([target])
+        }
         Problem::Unreachable { target } => {
             probing::unreachable_target(node, region.unwrap_or_default(), target)
         }

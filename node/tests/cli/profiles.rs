@@ -23,6 +23,12 @@ fn every_shipped_profile_passes_its_unit_tests() {
 }
 
 #[test]
+fn only_a_permanent_mount_that_vanishes_is_a_fault() {
+    let run = bellwether(&["rule", "test", &format!("{DIRECTORY}/tests/node-mounts.test.yml")]);
+    assert_eq!(run.code, 0, "{}{}", run.stdout, run.stderr);
+}
+
+#[test]
 fn an_unhealthy_resource_that_a_test_does_not_list_fails_it() {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("nginx.test.yml");

@@ -14,7 +14,6 @@ pub mod redis;
 
 mod collection;
 mod driver;
-mod legacy_text;
 mod literals;
 mod probe;
 mod queries;

@@ -9,13 +9,11 @@ use model::{
     HealthStatus, Resource, ResourceId,
     diagnosis::{Diagnosis, Member},
     kind::Key,
+    legacy_text,
     observation::Fault,
 };
 
-use crate::{
-    legacy_text,
-    rules::{Finding, LIMITS, Rule, Unit},
-};
+use crate::rules::{Finding, LIMITS, Rule, Unit};
 
 /// A promoted replica and its former primary both accept writes.
 pub(crate) const TWO_PRIMARIES: Rule =
@@ -180,7 +178,7 @@ pub(crate) fn failing_rules(row: &Resource) -> Vec<String> {
     let mut codes = Vec::new();
     for fault in row.faults() {
         if fault.code == Fault::CHECK {
-            codes.extend(legacy_text::rules_in(&fault.text).map(str::to_owned));
+            codes.extend(legacy_text::reasons::rules_in(&fault.text).map(str::to_owned));
         } else {
             codes.push(fault.code);
         }

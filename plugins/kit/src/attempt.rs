@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use model::{
-    Metrics, Millis, Miss, Outcome, Policy,
+    Metrics, Millis, Miss, Outcome, Pairs, Policy,
     attempt::{Attempt, Timing},
 };
 
@@ -83,10 +83,7 @@ impl ProbeResult {
         }
         metrics.set_attempt(Attempt { timing: Some(timing), ..attempt });
         if let Some(stall) = subtracted_stall(timing) {
-            let measured = Arc::clone(&metrics.extra);
-            for (name, time) in measured.iter().filter(|(name, _)| is_response_time(name)) {
-                metrics.set(name, (time - stall).max(0.0));
-            }
+            subtract(stall, metrics);
         }
         self
     }
@@ -101,20 +98,43 @@ impl ProbeResult {
     /// Like [`Self::discounted`], and also for a pass whose response time may be on either side of a threshold. The
     /// target may have used the time of the stall too, so the corrected time is no evidence of a recovery.
     #[must_use]
-    pub fn discounted_for(self, policy: &Policy) -> Self {
-        let Some((Outcome::Passed { .. }, metrics)) = self.measured() else {
+    pub fn discounted_for(mut self, policy: &Policy) -> Self {
+        let Some(timing) = self.attempt().timing else { return self };
+        let (Self::Concluded { outcome: Outcome::Passed { .. }, metrics }
+        | Self::Diagnosed { outcome: Outcome::Passed { .. }, metrics, .. }) = &mut self
+        else {
             return self.discounted();
         };
-        let Some(timing) = self.attempt().timing else { return self };
         let Some(stall) = subtracted_stall(timing) else { return self };
-        let is_in_doubt = metrics.iter().any(|(name, time)| {
-            let limit = policy.threshold_for(name).filter(|_| is_response_time(name));
-            limit.is_some_and(|limit| {
-                limit.violated(time, None) != limit.violated(time + stall, None)
-            })
-        });
-        if is_in_doubt { missed_in_stall(timing) } else { self }
+        for (name, &measured) in metrics.facts().uncorrected.clone().iter() {
+            let Some(limit) = policy.threshold_for(name) else { continue };
+            let shortest = (measured - stall).max(0.0);
+            if limit.violated(shortest, None) != limit.violated(measured, None) {
+                return missed_in_stall(timing);
+            }
+            // Without a value, a node that is always short of CPU would never see a recovery. An adaptive limit may be
+            // stricter than the one compared here.
+            if metrics.get(name).is_none() && limit.adaptive.is_none() {
+                metrics.set(name, measured);
+            }
+        }
+        self
     }
+}
+
+/// Subtracts the sum of a run's stalls, in milliseconds. A shorter time contains an unknown part of it, so it is left
+/// out, unless it is too short for that part to be more than noise.
+fn subtract(stall: f64, metrics: &mut Metrics) {
+    let times = metrics.iter().filter(|(name, _)| is_response_time(name));
+    let uncorrected: Pairs<f64> = times.collect();
+    for (name, &time) in uncorrected.iter() {
+        if time > stall {
+            metrics.set(name, time - stall);
+        } else if time >= MIN_SUBTRACTED_STALL.0 as f64 {
+            Arc::make_mut(&mut metrics.extra).retain(|other, _| other != name);
+        }
+    }
+    metrics.facts_mut().uncorrected = uncorrected;
 }
 
 /// Returns milliseconds.
@@ -135,6 +155,7 @@ fn missed_in_stall(Timing { stalled, took, .. }: Timing) -> ProbeResult {
 #[cfg(test)]
 mod tests {
     use client::{Phase, ProbeError};
+    use model::threshold::Threshold;
 
     use super::*;
     use crate::conclude;
@@ -172,5 +193,52 @@ mod tests {
         assert!(late.clone().timed(stall(0)).discounted().measured().is_some());
         let missed = late.timed(stall(600)).discounted();
         assert_eq!(missed.attempt(), Attempt::missed(Miss::Overload));
+    }
+
+    fn ping(rtt: f64) -> ProbeResult {
+        conclude(Ok(Outcome::passed()), Metrics::default().with("rtt_avg_ms", rtt))
+    }
+
+    fn warning_above(limit: f64) -> Policy {
+        let limit = Threshold { warning: Some(limit), ..Threshold::default() };
+        Policy {
+            failures: 1,
+            successes: 1,
+            stale_after: Millis::from_secs(180),
+            thresholds: [("rtt_avg_ms".to_owned(), limit)].into(),
+            flapping: None,
+        }
+    }
+
+    #[test]
+    fn a_time_that_is_shorter_than_the_stall_is_never_recorded_as_zero() {
+        let recorded = |rtt| ping(rtt).timed(stall(300)).measured().unwrap().1.get("rtt_avg_ms");
+        assert_eq!([5.0, 290.0, 305.0].map(recorded), [Some(5.0), None, Some(5.0)]);
+    }
+
+    #[test]
+    fn a_pass_is_missed_only_if_the_stall_may_have_taken_it_across_a_threshold() {
+        for (rtt, limit, expected) in [
+            (5.0, 50.0, Some(5.0)),
+            (60.0, 50.0, None),
+            (125.0, 50.0, None),
+            (110.0, 500.0, Some(110.0)),
+            (200.0, 50.0, Some(80.0)),
+        ] {
+            let policy = warning_above(limit);
+            let result = ping(rtt).timed(stall(120)).discounted_for(&policy);
+            let recorded = result.measured().map(|(_, metrics)| metrics.get("rtt_avg_ms").unwrap());
+            assert_eq!(recorded, expected, "{rtt} ms");
+            assert_eq!(result.clone().discounted_for(&policy), result, "an agent's leader agrees");
+        }
+    }
+
+    #[test]
+    fn a_stall_leaves_no_facts_in_a_stored_pass() {
+        let result = ping(200.0).timed(stall(120));
+        let (outcome, metrics) = result.measured().unwrap();
+        let mut stored = metrics.clone();
+        stored.clear_attempt(outcome);
+        assert_eq!(stored.facts, None);
     }
 }

@@ -149,7 +149,8 @@ resources:
         Metric::new("matches", "", "Matching lines in the window."),
         Metric::new("matches_total", "", "Matching lines since the check began."),
         Metric::new("lines_total", "", "Lines read since the check began."),
-        Metric::new("expected_age_seconds", "s", "Time since the last expected line."),
+        Metric::new("expected_age_seconds", "s", "Time since the last expected line.")
+            .needing("a line that matches `expect`"),
         Metric::new("lag_bytes", "bytes", "Input that is left for the next check."),
         Metric::new("skipped_bytes_total", "bytes", "Input that was never matched."),
         Metric::new(

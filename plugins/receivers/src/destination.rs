@@ -1,6 +1,6 @@
 //! Identifies the destination of an integration, independently of its name in the configuration.
 
-use alerts::{Labels, digest};
+use alerts::{ChannelKey, Labels, digest};
 use model::kind::Table;
 
 use crate::{ReceiverDecoder, kinds::Kind, setting::Setting};
@@ -28,6 +28,16 @@ const ADDRESS_KEYS: [&str; 17] = [
 /// The kinds whose service opens one incident for each key.
 pub(crate) const INCIDENT_KINDS: [&str; 4] =
     ["pagerduty_configs", "opsgenie_configs", "servicenow_configs", "jira_configs"];
+
+/// Returns the key by which the service of a kind closes, replaces or cancels an earlier notification.
+pub(crate) fn key_of(kind: &Kind) -> ChannelKey {
+    match kind.key {
+        "webhook_configs" => ChannelKey::GroupKey,
+        "ntfy_configs" | "pushover_configs" => ChannelKey::GroupId,
+        key if INCIDENT_KINDS.contains(&key) => ChannelKey::GroupId,
+        _ => ChannelKey::None,
+    }
+}
 
 /// Returns the digest of an integration's address, and true if that address is templated.
 pub(crate) fn of(table: &Table<'_>, kind: &Kind, decoder: &ReceiverDecoder<'_>) -> (String, bool) {

@@ -8,8 +8,10 @@ use std::{
 
 use alerts::Outcome;
 use client::{
-    http::{Builder, ErrorKind, Proxy, describe, read_prefix},
+    error::with_blame,
+    http::{Builder, ErrorKind, Proxy, attempt, describe, read_prefix},
     retry::retry_after,
+    tls::TlsOptions,
 };
 use model::{
     Millis, WallTime,
@@ -17,7 +19,7 @@ use model::{
     decode::{texts, word},
     kind::Table,
 };
-use reqwest::{Certificate, Client, Identity, Method, RequestBuilder, header::HeaderMap};
+use reqwest::{Client, Method, RequestBuilder, header::HeaderMap};
 use serde_json::Value;
 use url::Url;
 
@@ -61,7 +63,7 @@ pub struct Http {
 pub(crate) struct Tls {
     /// CA certificates, client certificate and private key.
     pems: [Option<Secret>; 3],
-    pub(crate) insecure_skip_verify: bool,
+    insecure_skip_verify: bool,
 }
 
 #[derive(Clone)]
@@ -157,6 +159,17 @@ impl Tls {
         let [ca_pem, certificate, key] =
             self.pems.each_ref().map(|pem| pem.as_ref().map(Secret::text).transpose());
         Ok([ca_pem?, certificate?, key?])
+    }
+
+    pub(crate) fn options(&self, pems: &Pems) -> TlsOptions {
+        let [ca, certificate, key] = pems.clone().map(|pem| pem.map(String::into_bytes));
+        let insecure_skip_verify = self.insecure_skip_verify;
+        TlsOptions {
+            ca,
+            client: certificate.zip(key),
+            insecure_skip_verify,
+            ..TlsOptions::default()
+        }
     }
 }
 
@@ -260,7 +273,7 @@ impl Http {
         if let Some((client, _)) = known.as_ref().filter(|(_, previous)| *previous == texts) {
             return Ok(client.clone());
         }
-        let client = self.builder(&texts).and_then(Builder::build).map_err(describe)?;
+        let client = self.builder(&texts)?.build().map_err(describe)?;
         Ok(known.insert((client, texts)).0.clone())
     }
 
@@ -268,13 +281,8 @@ impl Http {
         self.proxy.is_some() || self.proxy_from_environment
     }
 
-    pub(crate) fn builder(&self, [ca_pem, certificate, key]: &Pems) -> reqwest::Result<Builder> {
-        let identity = certificate.as_ref().zip(key.as_ref()).map(|(certificate, key)| {
-            Identity::from_pem(format!("{certificate}\n{key}\n").as_bytes())
-        });
-        let ca_certificates =
-            ca_pem.as_ref().map(|pem| Certificate::from_pem_bundle(pem.as_bytes()));
-        Ok(Builder {
+    pub(crate) fn builder(&self, pems: &Pems) -> Result<Builder, String> {
+        let builder = Builder {
             // The sender of a notification applies the receiver's `timeout`.
             timeout: None,
             connect_timeout: Some(self.connect_timeout.unwrap_or(CONNECT_TIMEOUT)),
@@ -285,14 +293,12 @@ impl Http {
                 None => Proxy::Direct,
             },
             max_redirects: if self.no_redirects { 0 } else { 4 },
-            ca_certificates: ca_certificates.transpose()?,
-            identity: identity.transpose()?,
-            insecure_skip_verify: self.tls.insecure_skip_verify,
             http1_only: self.http1_only,
             // Short, because the outcome is unknown if the server closes a connection just as it is reused.
             idle_timeout: Duration::from_secs(2),
             ..Builder::default()
-        })
+        };
+        builder.with_tls(&self.tls.options(pems))
     }
 }
 
@@ -326,10 +332,15 @@ fn headers(all: &Value, base: &Path) -> Result<Vec<(String, Secret)>, String> {
 ///
 /// Fails if no response was received.
 pub async fn call(request: RequestBuilder) -> Result<HttpResponse, Outcome> {
-    let failed = |error: reqwest::Error| match ErrorKind::of(&error) {
-        ErrorKind::InvalidRequest => Outcome::Refused(describe(error)),
-        ErrorKind::Connect => Outcome::NotSent(describe(error), None),
-        ErrorKind::Timeout | ErrorKind::Interrupted => Outcome::Unknown(describe(error)),
+    let failed = |error: reqwest::Error| {
+        let kind = ErrorKind::of(&error);
+        let attempt = attempt(&error);
+        let reason = with_blame(describe(error), Some(attempt));
+        match kind {
+            ErrorKind::InvalidRequest => Outcome::Refused(reason),
+            ErrorKind::Connect => Outcome::NotSent(reason, None),
+            ErrorKind::Timeout | ErrorKind::Interrupted => Outcome::Unknown(reason),
+        }
     };
     delivery::record(None);
     let mut response = request.send().await.map_err(failed)?;

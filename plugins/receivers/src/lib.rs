@@ -148,6 +148,7 @@ impl<'a> ReceiverDecoder<'a> {
                 destination,
                 is_templated,
                 opens_incidents,
+                key: destination::key_of(kind),
                 send_resolved,
                 max_in_flight,
                 min_interval: kind.min_interval,

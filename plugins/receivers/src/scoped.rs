@@ -65,7 +65,7 @@ impl Policy {
         }
         // The path may hold a secret.
         let base = url.join("/").map_err(|error| error.to_string())?;
-        let builder = integration.http.builder(&pems).map_err(describe)?;
+        let builder = integration.http.builder(&pems)?;
         let target = builder.build_for_target(&self.0, Origin::Api, &base);
         let target = target.map_err(ProbeError::into_detail)?;
         *known = Some((url.origin(), pems, target.clone()));
@@ -77,16 +77,14 @@ impl Policy {
         &self,
         server: &str,
         timeout: Duration,
-    ) -> Result<SocketAddr, String> {
-        let endpoint = Endpoint::parse(server).ok_or("expected a host and a port")?;
+    ) -> Result<SocketAddr, ProbeError> {
+        let endpoint = Endpoint::parse(server);
+        let endpoint = endpoint.ok_or_else(|| ProbeError::failed("expected a host and a port"))?;
         let budget = Budget::until(Instant::now() + timeout);
         let mut timings = Timings::default();
         let peers = self.0.dialer(Origin::Api).peers(&endpoint, budget, &mut timings).await;
-        let mut peers = peers.map_err(ProbeError::into_detail)?;
-        let Some(peer) = peers.next().await else {
-            return Err(peers.exhausted(None).into_detail());
-        };
-        Ok(peer)
+        let mut peers = peers?;
+        peers.next().await.ok_or_else(|| peers.exhausted(None))
     }
 }
 

@@ -185,6 +185,8 @@ pub struct Blocked {
     pub group: u64,
     /// The explanation for operators.
     pub reason: String,
+    /// True if it only waits for a new replica to catch up.
+    pub is_catching_up: bool,
 }
 
 /// Computes the next steps from the actual towards the desired state.

@@ -8,7 +8,7 @@ use std::{
 };
 
 use futures_util::future::join_all;
-use model::NodeId;
+use model::{NodeId, moves::Move};
 use parking_lot::Mutex;
 use tokio::{
     task::JoinHandle,
@@ -42,9 +42,9 @@ const FINISH_TIMEOUT: Duration = Duration::from_secs(10);
 /// A replica that lags by at most this many entries counts as caught up.
 pub(super) const MAX_CAUGHT_UP_LAG: u64 = 1_000;
 
-/// The current plan as text, for operators.
+/// The current plan, for operators.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Moves(Arc<Mutex<Vec<String>>>);
+pub(crate) struct Moves(Arc<Mutex<Vec<Move>>>);
 
 /// The reconciler's state between rounds.
 #[derive(Default)]
@@ -79,7 +79,7 @@ impl ClusterManager {
     }
 
     /// Returns the current and the blocked moves, if this node leads `meta`.
-    pub(crate) fn moves(&self) -> Vec<String> {
+    pub(crate) fn moves(&self) -> Vec<Move> {
         self.moves.0.lock().clone()
     }
 
@@ -108,7 +108,7 @@ impl ClusterManager {
         let without_key = self.nodes_without_key.lock().clone();
         let plan = placement::plan(&view, &Policy { overloaded, without_key, ..policy.clone() });
         reconciler_state.log_plan(&plan);
-        self.moves.set(lines(&plan));
+        self.moves.set(plan.moves());
         self.reconcile_restart_lock(&survey).await;
         let steps = plan.steps.iter().map(|step| self.execute_step(step, &survey));
         join_all(steps).await.contains(&true)
@@ -194,8 +194,8 @@ impl ClusterManager {
 }
 
 impl Moves {
-    fn set(&self, lines: Vec<String>) {
-        *self.0.lock() = lines;
+    fn set(&self, moves: Vec<Move>) {
+        *self.0.lock() = moves;
     }
 }
 
@@ -232,10 +232,6 @@ impl ReconcilerState {
             self.last_logged = text;
         }
     }
-}
-
-fn lines(plan: &Plan) -> Vec<String> {
-    if plan.is_empty() { Vec::new() } else { plan.to_string().lines().map(str::to_owned).collect() }
 }
 
 fn view(

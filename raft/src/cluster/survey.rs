@@ -5,7 +5,7 @@ mod sinks;
 use std::{collections::BTreeMap, time::Duration};
 
 use futures_util::future::join_all;
-use model::{NodeId, WallTime};
+use model::{NodeId, WallTime, legacy_text, moves::Move};
 use serde::{Deserialize, Serialize};
 
 use super::{
@@ -28,14 +28,27 @@ pub struct NodeReport {
     pub groups: BTreeMap<u64, GroupReport>,
     /// The disk space of its data directory.
     pub disk: Option<DiskReport>,
-    /// The current moves, if it leads `meta`.
-    pub moves: Vec<String>,
+    /// `move_details` as text, which is all that nodes up to version 0.4.0 send and read.
+    pub move_lines: Vec<String>,
     /// The newest rules version that it supports.
     pub rules: u32,
     /// Its start time, by its own clock; zero from versions that do not report it.
     pub started: WallTime,
     /// True if it has caught up since its start and is ready.
     pub ready: bool,
+    /// The current moves, if it leads `meta`. Use [`Self::moves`], which also covers older nodes.
+    pub move_details: Vec<Move>,
+}
+
+impl NodeReport {
+    /// Returns the current moves, if the node leads `meta`.
+    #[must_use]
+    pub fn moves(&self) -> Vec<Move> {
+        if self.move_details.is_empty() {
+            return self.move_lines.iter().map(|line| legacy_text::moves::parse(line)).collect();
+        }
+        self.move_details.clone()
+    }
 }
 
 /// The disk space of a data directory.
@@ -121,9 +134,28 @@ impl ClusterManager {
         let replicas = groups.filter(|(_, group)| !group.voters.is_empty()).collect();
         let disk =
             self.groups.disk_usage().map(|space| DiskReport { free: space.free, full: space.full });
-        let (node, moves) = (self.groups.node_id(), self.moves());
+        let node = self.groups.node_id();
+        let move_details = self.moves();
+        let move_lines = move_details.iter().map(ToString::to_string).collect();
         let (started, ready) = (self.groups.started(), self.groups.is_ready());
         let rules = model::health::RULES;
-        NodeReport { node, groups: replicas, disk, moves, rules, started, ready }
+        NodeReport { node, groups: replicas, disk, move_lines, rules, started, ready, move_details }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use model::moves::MoveState;
+
+    use super::*;
+
+    #[test]
+    fn the_report_of_an_older_node_has_its_moves_as_text() {
+        let groups = BTreeMap::<u64, GroupReport>::new();
+        let lines = vec!["meta: blocked: n4 has not caught up yet: grows"];
+        let released = (NodeId(1), groups, None::<DiskReport>, lines, 8_u32, WallTime(1), true);
+        let bytes = crate::group::peer::encode(&released, 0);
+        let report: NodeReport = crate::group::peer::decode(&bytes).unwrap();
+        assert_eq!(report.moves()[0].state, MoveState::CatchingUp);
     }
 }

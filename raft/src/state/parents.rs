@@ -59,7 +59,8 @@ fn is_down(lookup: Lookup<'_>, parent: &ResourceId) -> Option<Revision> {
 
 /// Returns true if a resource is CRITICAL or in maintenance. A switch with a full disk still forwards, so a discovered
 /// device or port must be CRITICAL because it is unreachable or has no link.
-fn cuts_off_dependents(row: &Resource) -> bool {
+#[must_use]
+pub fn cuts_off_dependents(row: &Resource) -> bool {
     let is_network = matches!(
         row.spec.resource_type,
         ResourceType::NetworkDevice | ResourceType::NetworkInterface

@@ -7,7 +7,6 @@ mod findings;
 mod handshake;
 mod hub;
 mod ingest;
-mod legacy_text;
 mod liveness;
 mod metrics;
 mod mirror;

@@ -9,6 +9,7 @@ use model::{
     agent::host_id,
     diagnosis::Diagnosis,
     kind::{Check, Key, Metric},
+    legacy_text,
 };
 use serde::Deserialize;
 use tokio::time::Instant;
@@ -16,7 +17,6 @@ use tokio::time::Instant;
 use crate::{
     Hub,
     directory::{Connection, Standing},
-    legacy_text,
     registry::is_host_of,
 };
 
@@ -143,7 +143,7 @@ impl Probe for LivenessProbe {
 fn last_known_alive(row: &Resource) -> WallTime {
     let stored = row.state.metrics.get(LAST_HEARD);
     let stored = stored.map(|seconds| WallTime((seconds * 1e3).round() as i64));
-    let named = || legacy_text::silent_since(&row.state.health.last_result()?);
+    let named = || legacy_text::reasons::silent_since(&row.state.health.last_result()?);
     stored.or_else(named).unwrap_or(row.state.last_updated)
 }
 

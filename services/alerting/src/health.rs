@@ -1,10 +1,13 @@
 //! Built-in health alerts, which need no rule. A resource has at most two: an outage alert for its owner, and an
 //! "unchecked" alert for the monitor's operators, of which its owner gets a copy.
 //!
-//! Invariant: neither is resolved until the resource is healthy or removed, or a person has dismissed its faults.
+//! Invariant: an outage is not resolved until the resource is healthy or removed, or a person has dismissed its faults.
+//! The other alert is resolved by any result.
 
 mod blindness;
 mod causes;
+mod coincidences;
+mod endings;
 mod redaction;
 mod representatives;
 #[cfg(test)]
@@ -23,11 +26,11 @@ use alerts::{
 };
 use blindness::Blindness;
 use causes::{Causes, DependencyEffect};
+use endings::{continue_or_resolve, is_over};
 use model::{
     HealthStatus, Millis, Miss, Owner, Resource, ResourceId, ResourceSpec, ResourceType, Sequence,
     ShardId, ShardTime,
     agent::{agent_id, host_id},
-    fault::Ending,
 };
 pub(crate) use redaction::prepare_for_receiver;
 use representatives::{RecipientCache, Selection};
@@ -48,8 +51,6 @@ const AGENT_WAIT: Millis = Millis::from_secs(180);
 const SOURCE_START_WAIT: Millis = Millis::from_secs(180);
 /// A source that became unhealthy this long before its resource has alerted for another problem.
 const MAX_SOURCE_LEAD: Millis = Millis::from_secs(600);
-/// MAINTENANCE that a source reports, as for a stopped container, ends a pending outage after this time.
-const MAX_INTERRUPTION: Millis = Millis::from_secs(300);
 /// Maximum number of UNKNOWN resources per shard that get their own alert. The rest share one alert.
 const MAX_UNKNOWN_ALERTS: usize = 100;
 
@@ -88,6 +89,31 @@ pub(crate) struct HealthAlerts {
 
 impl HealthAlerts {
     pub(crate) fn raise(
+        &mut self,
+        dispatcher: &mut Dispatcher,
+        stored: &ResourceView<'_>,
+        settings: &Settings,
+        now: Now,
+    ) {
+        let revised = coincidences::revise(dispatcher, stored);
+        let mut unhealthy = stored.unhealthy.clone();
+        for row in unhealthy.iter_mut().flat_map(|(_, rows)| rows) {
+            if let Some(copy) = revised.get(row.id()) {
+                *row = Arc::clone(copy);
+            }
+        }
+        let lookup = |id: &ResourceId| revised.get(id).cloned().or_else(|| (stored.lookup)(id));
+        let resources = ResourceView {
+            unhealthy,
+            is_complete: stored.is_complete,
+            lookup: &lookup,
+            is_upgraded: stored.is_upgraded,
+            recovered_at: stored.recovered_at,
+        };
+        self.raise_revised(dispatcher, &resources, settings, now);
+    }
+
+    fn raise_revised(
         &mut self,
         dispatcher: &mut Dispatcher,
         resources: &ResourceView<'_>,
@@ -142,9 +168,10 @@ impl HealthAlerts {
             for id in others.map(|(id, _)| id).collect::<Vec<_>>() {
                 continue_or_resolve(dispatcher, id, resources, now);
             }
-            let unhealthy = rows.iter().filter(|row| !has_recovered(row) && !is_dismissed(row));
-            let unhealthy: BTreeSet<_> = unhealthy.map(|row| row.id().as_str()).collect();
-            dispatcher.withhold_resolved(&origin, |resource| unhealthy.contains(resource));
+            let by_id: BTreeMap<_, _> = rows.iter().map(|row| (row.id().as_str(), row)).collect();
+            dispatcher.withhold_resolved(&origin, |alert| {
+                by_id.get(alert.label("resource_id")).is_some_and(|row| !is_over(alert, row))
+            });
         }
         if resources.is_complete {
             let summary = format!(
@@ -192,13 +219,6 @@ fn outage_level(row: &Resource) -> Option<Level> {
 
 fn has_recovered(row: &Resource) -> bool {
     row.state.health.beneath() == HealthStatus::Healthy
-}
-
-/// Returns true if a person has dismissed the last fault of a resource that cannot be checked.
-fn is_dismissed(row: &Resource) -> bool {
-    row.state.health.beneath() == HealthStatus::Unknown
-        && row.ended_faults().last().is_some_and(|ended| ended.how == Ending::Dismissed)
-        && row.faults().is_empty()
 }
 
 /// True if the resource is UNKNOWN because the monitor failed to check it. Excludes push checks, which are normally
@@ -402,47 +422,4 @@ fn desired_alert(
         cause_receivers: effect.cause_receivers.clone(),
         ..DesiredAlert::default()
     }
-}
-
-/// Returns true if a pending outage is only interrupted. If its wait started again each time, a resource that
-/// alternates between two statuses would never alert.
-fn stays_pending(alert: &Alert, row: &Resource, now: Now) -> bool {
-    let health = &row.state.health;
-    let is_planned = health.is_announced_maintenance() || health.is_paused();
-    let is_brief = now.wall.since(row.state.health_since) < MAX_INTERRUPTION;
-    alert.is_outage() && !is_planned && (row.status() == HealthStatus::Unknown || is_brief)
-}
-
-/// Handles an alert that no longer matches the state of its resource. Only recovery or removal resolves it.
-fn continue_or_resolve(
-    dispatcher: &mut Dispatcher,
-    id: Fingerprint,
-    resources: &ResourceView<'_>,
-    now: Now,
-) {
-    let Some(alert) = dispatcher.alert(id) else { return };
-    let row =
-        ResourceId::new(alert.label("resource_id")).ok().and_then(|id| (resources.lookup)(&id));
-    let is_over = |row: &Resource| has_recovered(row) || alert.is_outage() && is_dismissed(row);
-    let unhealthy = row.as_ref().filter(|row| !is_over(row));
-    let Some(row) = unhealthy.filter(|row| alert.is_firing() || stays_pending(alert, row, now))
-    else {
-        let (annotations, is_removed) = text::ending(alert, row.as_deref(), now.wall);
-        return dispatcher.resolve(id, annotations, is_removed, now);
-    };
-    if !alert.is_firing() && row.state.suppressed_by.is_none() {
-        // Its grace period, if any, continues as well.
-        return;
-    }
-    let suppression = match &row.state.suppressed_by {
-        _ if row.status() == HealthStatus::Maintenance => Some(Suppression::Maintenance),
-        Some(_) if alert.is_outage() && alert.is_representative() => None,
-        Some((cause, _)) => Some(Suppression::CausedBy(cause.to_string())),
-        None if alert.is_outage() => None,
-        None => {
-            let text = "checks have resumed; the alert resolves when the resource is healthy";
-            Some(Suppression::Other(text.to_owned()))
-        }
-    };
-    dispatcher.set_suppression(id, suppression, row.state.suppressed_by.is_some());
 }

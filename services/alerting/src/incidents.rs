@@ -14,7 +14,7 @@ use std::{
     ops::RangeInclusive,
 };
 
-use alerts::{Dispatcher, Explanation, Incident, MAX_INCIDENTS, Statistics};
+use alerts::{Delay, Dispatcher, Explanation, Incident, MAX_INCIDENTS, Statistics};
 use model::ResourceId;
 use series::Scope;
 
@@ -134,7 +134,7 @@ impl Pager {
         &self,
         scope: &Scope,
         mut ids: BTreeSet<u64>,
-    ) -> Result<BTreeMap<u64, String>, AlertingError> {
+    ) -> Result<BTreeMap<u64, Delay>, AlertingError> {
         self.read_local_as(scope, move |reader| {
             let live = reader.dispatcher.incidents();
             ids.retain(|id| live.get(id).is_some_and(|one| one.is_within(reader.scope)));

@@ -6,7 +6,7 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use alerts::{COPY_FOR, DesiredAlert, Fingerprint, Labels, Scope, is_within, labels};
+use alerts::{COPY_FOR, DesiredAlert, Dispatcher, Fingerprint, Labels, Scope, is_within, labels};
 use model::{HealthStatus, ResourceSpec};
 use serde::{Deserialize, Serialize};
 
@@ -93,6 +93,35 @@ impl Settings {
             alert.scope = scope.clone();
         }
         alert
+    }
+
+    /// Returns the owner's copy of an alert of [`Self::self_alert`], which retains the labels `retained`. Returns `None`
+    /// if there is no owner, or the original reaches all of the owner's recipients.
+    pub(crate) fn copy_unless_covered(
+        &self,
+        original: &DesiredAlert,
+        owned: &Owned,
+        retained: &[&str],
+        dispatcher: &Dispatcher,
+    ) -> Option<DesiredAlert> {
+        let owner = self.owner_of(owned);
+        if owner.is_empty() {
+            return None;
+        }
+        let mut own: Labels = original.labels.clone();
+        own.retain(|name, _| retained.contains(&name.as_str()));
+        let mut copy = copy_for_owner(original.clone(), &owner, own);
+        if let Owned::Scoped(scope) = owned
+            && is_within(scope, &copy.labels)
+        {
+            copy.scope = scope.clone();
+        }
+        let recipients = self.recipients_of(&copy.labels);
+        let covered = &recipients & &self.recipients_of(&original.labels);
+        // A change of routes is no reason to send "resolved".
+        let is_firing = copy.subject.and_then(|subject| dispatcher.firing_about(subject)).is_some();
+        (covered != recipients || is_firing)
+            .then_some(DesiredAlert { covered: Some(covered), ..copy })
     }
 
     /// Returns the recipients of an alert with these labels.

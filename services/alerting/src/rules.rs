@@ -52,7 +52,7 @@ pub struct Evaluations {
     pub errors: BTreeMap<String, String>,
     /// The failed rules that wait for the external store or a log store, which has its own alert.
     #[serde(default)]
-    pub(crate) paused: BTreeSet<String>,
+    pub paused: BTreeSet<String>,
     #[serde(default)]
     pub(crate) outage: Option<Outage>,
     /// The outages of log stores, by the origin of each rule that has noticed one.

@@ -118,7 +118,7 @@ fn alerting_failures(leader: &LeaderState, settings: &Settings) -> Vec<DesiredAl
         }
     });
     let evaluations = leader.shared.evaluations.lock().clone().unwrap_or_default();
-    let log_stores = failing_log_stores(&leader.shared, settings, &evaluations);
+    let log_stores = failing_log_stores(leader, settings, &evaluations);
     let mut errors = evaluations.errors;
     errors.retain(|origin, _| !evaluations.paused.contains(origin));
     let groups = settings.rules.iter().filter_map(|group| {

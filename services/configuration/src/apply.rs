@@ -2,6 +2,7 @@
 //!
 //! Invariant: nothing is changed unless the whole configuration is valid.
 
+mod additions;
 mod summary;
 
 use std::{collections::BTreeSet, sync::Arc};
@@ -45,13 +46,6 @@ const LATER_KEYS: [&str; 3] = [
     "alerts.receivers.jira_configs|scope|twilio_configs",
     "alerts.schedules.scope|time_intervals",
     "defaults.confirm",
-];
-
-/// The keys and values that version 0.4.0 does not accept.
-const KEYS_SINCE_FAULT_RULES: [&str; 3] = [
-    "profiles.adjusts.auto",
-    "profiles.resources.serves_metrics",
-    "profiles.resources.rules.explained_by|if_present|input|latest|subject|transient",
 ];
 
 /// The options of `config apply` and `config rollback`.
@@ -183,16 +177,6 @@ pub(crate) fn needs_upgrade(build: &Build, settings: &Value) -> bool {
 }
 
 impl Configuration {
-    /// Rejects settings that a node of version 0.4.0 would leave out, as long as the cluster has one.
-    pub(crate) fn require_known_keys(&self, settings: &Value) -> Result<(), Error> {
-        let has_older_nodes =
-            self.shards().rules_version() < model::fault::FAULT_RULES && !self.is_alone();
-        if has_older_nodes && KEYS_SINCE_FAULT_RULES.iter().any(|path| has_path(settings, path)) {
-            return Err(Error::older_nodes("the new keys of profiles"));
-        }
-        Ok(())
-    }
-
     /// Validates a document as the new applied layer.
     ///
     /// # Errors

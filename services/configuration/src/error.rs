@@ -16,6 +16,9 @@ pub enum Error {
     /// The nodes' files were rejected, or the result cannot run on some nodes.
     #[error("{0}: {list}", list = .1.join("; "))]
     Rejected(String, Vec<String>),
+    /// A reload was rejected, and the previous configuration remains active.
+    #[error("the configuration was not reloaded: {list}", list = .0.join("; "))]
+    NotReloaded(Vec<String>),
     /// There is no such object or version.
     #[error("{0}")]
     NotFound(String),
@@ -54,7 +57,7 @@ impl Error {
     pub fn into_lines(self) -> Vec<String> {
         match self {
             Self::Invalid(problems) => lines(&problems),
-            Self::Rejected(_, problems) => problems,
+            Self::Rejected(_, problems) | Self::NotReloaded(problems) => problems,
             other => vec![other.to_string()],
         }
     }

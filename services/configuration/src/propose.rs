@@ -279,6 +279,7 @@ impl Configuration {
             next.files.resources = Some(Part::new(&own.resources(), digests[0].clone(), kinds));
         }
         if is_new(1) || ends_rollback(1) {
+            self.require_known_keys(&own.settings.document)?;
             next.files.settings =
                 Some(Part::new(&own.settings.document, digests[1].clone(), kinds));
         }

@@ -91,19 +91,17 @@ impl Configuration {
     }
 
     async fn reload_all(&self, on_pending: OnPending) -> Result<Reloaded, Error> {
-        let rejected =
-            |problems| Error::Rejected("the configuration was not reloaded".to_owned(), problems);
         self.catch_up().await;
         let (before, snapshot) =
             self.blocking(|this| (this.current(), Snapshot::of(this.shards()))).await?;
         let (from_api, dashboards) =
             self.blocking(|this| (this.api_resources(), this.api_dashboards())).await?;
         // The others do not even read their files if this node's are invalid.
-        self.load().await.map_err(rejected)?;
+        self.load().await.map_err(Error::NotReloaded)?;
         let survey = self.survey().await;
         let others = survey.0.iter().filter(|member| member.id != self.shards().node_id());
         self.broadcast(&Survey(others.cloned().collect()), &Request::Load).await;
-        self.propose_everywhere(&survey).await.map_err(rejected)?;
+        self.propose_everywhere(&survey).await.map_err(Error::NotReloaded)?;
 
         let nodes = self.activate_all(&survey).await;
         let (after, now) =
@@ -132,7 +130,7 @@ impl Configuration {
         let allows_pending = on_pending == OnPending::Allow && self.is_upgraded();
         if is_waiting && !allows_pending {
             if after.number == before.number {
-                return Err(rejected(self.why_pending()));
+                return Err(Error::NotReloaded(self.why_pending()));
             }
             let title =
                 format!("version {} is active, but not all of this node's files are", after.number);

@@ -17,7 +17,7 @@ use url::{Position, Url};
 use crate::Shared;
 pub(crate) use call::{MAX_CALLS, MAX_RESPONSE_BYTES, register};
 pub(crate) use endpoint::Failure;
-pub(crate) use route::{Route, own_reason};
+pub(crate) use route::{Route, SendError};
 
 /// A request that any node can send, and that is safe to repeat.
 pub(crate) trait Outbound: Clone + Send + Sync + 'static {

@@ -144,7 +144,7 @@ impl History {
         let limit =
             if query.user.is_some() { store.timeout.min(MAX_USER_TIMEOUT) } else { store.timeout };
         if let Ok(response) = timeout(limit.as_duration(), route.send(&self.0, &request)).await {
-            return response.map_err(Error::Store)?;
+            return response.map_err(|error| Error::Store(error.to_string()))?;
         }
         // A team's expensive rule must not page those who run the store.
         let is_team_rule = query.user.is_none() && !query.scope.is_all();

@@ -33,6 +33,11 @@ pub enum Problem {
         /// Address or name of the server.
         target: String,
     },
+    /// A target is not scraped, through a fault of the nodes or of its agent.
+    ScrapesMissed {
+        /// Its job and instance.
+        target: String,
+    },
 }
 
 impl Problem {
@@ -87,6 +92,7 @@ impl History {
             problems.extend(self.0.store_problems());
         }
         problems.extend(skew);
+        problems.extend(self.0.targets.problems(self.0.now()));
         problems
     }
 }

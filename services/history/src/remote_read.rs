@@ -15,7 +15,7 @@ use url::form_urlencoded::Serializer;
 
 use crate::{
     Endpoint, History, Shared, Unavailable, endpoint,
-    failover::{Failure, MAX_RESPONSE_BYTES, Outbound, Overlap, shared_address},
+    failover::{Failure, MAX_RESPONSE_BYTES, Outbound, Overlap, SendError, shared_address},
 };
 
 const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
@@ -89,7 +89,9 @@ impl History {
         timeout: Duration,
     ) -> Result<Vec<Series>, Unavailable> {
         let query = Query::new("query", [("query", expr), ("time", &seconds(time))], timeout);
-        let reply = self.0.read_remote(store.clone(), query, MAX_RESPONSE_BYTES).await;
+        let request = ReadRequest { store: store.clone(), query, max_bytes: MAX_RESPONSE_BYTES };
+        // An alert quotes this error, so it must not change with the peers that tried.
+        let reply = self.0.send_read(&request, |error| error.own_reason).await;
         let series = reply.and_then(|reply| {
             reply.check_complete()?;
             Ok(response::value(&reply.body).map_err(undecodable)?.into_series())
@@ -110,14 +112,21 @@ impl Shared {
         query: Query,
         max_bytes: usize,
     ) -> Result<Reply, Error> {
-        let request = ReadRequest { store, query, max_bytes };
+        self.send_read(&ReadRequest { store, query, max_bytes }, |error| error.to_string()).await
+    }
+
+    async fn send_read(
+        self: &Arc<Self>,
+        request: &ReadRequest,
+        describe: fn(SendError) -> String,
+    ) -> Result<Reply, Error> {
         let is_too_long = |reason: &String| {
-            [max_bytes, MAX_RESPONSE_BYTES].map(endpoint::too_long).contains(reason)
+            [request.max_bytes, MAX_RESPONSE_BYTES].map(endpoint::too_long).contains(reason)
         };
-        match Box::pin(self.read_route.send(self, &request)).await {
+        match Box::pin(self.read_route.send(self, request)).await {
             Ok(response) => response.into_reply(),
-            Err(reason) if is_too_long(&reason) => Err(Error::TooLarge),
-            Err(reason) => Err(unavailable(reason)),
+            Err(error) if is_too_long(&error.to_string()) => Err(Error::TooLarge),
+            Err(error) => Err(unavailable(describe(error))),
         }
     }
 }

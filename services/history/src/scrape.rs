@@ -43,7 +43,7 @@ use tokio::{
 };
 use tracing::{debug, warn};
 
-use crate::{Shared, endpoint::HttpAccess, failover::Route};
+use crate::{Problem, Shared, endpoint::HttpAccess, failover::Route};
 pub use agents::AgentScrapes;
 use cache::Cache;
 pub(crate) use discovery::{Discovered, Discovery, Failover, Owner};
@@ -131,6 +131,8 @@ pub struct TargetState {
     pub seconds: f64,
     /// Error of the last scrape.
     pub error: Option<String>,
+    /// The number of consecutive scrapes that have failed through a fault of the node or agent.
+    pub missed: u32,
 }
 
 impl TargetState {
@@ -152,7 +154,7 @@ impl TargetState {
     }
 
     /// Records a scrape, and logs the first of a run of failures.
-    fn record(&mut self, at: i64, seconds: f64, error: Option<String>) {
+    fn record(&mut self, at: i64, seconds: f64, error: Option<String>, is_missed: bool) {
         let was_failing = self.at.is_some() && self.error.is_some();
         if let Some(reason) = error.as_ref().filter(|_| !was_failing) {
             warn!(
@@ -165,6 +167,14 @@ impl TargetState {
         self.at = Some(at);
         self.seconds = seconds;
         self.error = error;
+        self.missed = if is_missed { self.missed.saturating_add(1) } else { 0 };
+    }
+
+    /// Returns true if scrapes keep being missed. One miss is normal after a pause, and an agent's previous node retains
+    /// an old state.
+    fn is_blind(&self, now: i64) -> bool {
+        let is_current = |at| WallTime(now).since(WallTime(at)) <= self.interval.times(4);
+        self.missed > 1 && self.at.is_some_and(is_current)
     }
 }
 
@@ -193,6 +203,18 @@ impl Default for TargetStates {
             commits: OnceLock::new(),
             agents: agents::Registry::default(),
         }
+    }
+}
+
+impl TargetStates {
+    /// Returns a problem for each target that is not scraped through our own fault.
+    pub(crate) fn problems(&self, now: i64) -> Vec<Problem> {
+        let all = self.all.lock();
+        let blind = all.values().map(|known| &known.state).filter(|state| state.is_blind(now));
+        let problem = |state: &TargetState| Problem::ScrapesMissed {
+            target: format!("{} on {}", state.job, state.labels.get("instance")),
+        };
+        blind.map(problem).collect()
     }
 }
 
@@ -314,9 +336,7 @@ async fn scrape_loop(shared: Arc<Shared>, target: Target, mut plans: watch::Rece
         }
         if is_own(&plan) {
             let request = ScrapeRequest { target: target.clone(), plan: plan.clone() };
-            let (seconds, error) =
-                Box::pin(fetch::scrape(&shared, request, &route, time, &mut cache)).await;
-            state.record(time, seconds, error);
+            Box::pin(fetch::scrape(&shared, request, &route, time, &mut cache, &mut state)).await;
         } else {
             cache = Cache::default();
             route = Route::default();

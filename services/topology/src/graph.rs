@@ -9,7 +9,10 @@ use analysis::impact::{
     Component, Link, Relation,
     pods::{self, Controller},
 };
-use model::{HealthStatus, Owner, Resource, ResourceType, agent::host_id, selector::Selector};
+use model::{
+    HealthStatus, Owner, Resource, ResourceType, agent::host_id, facts::RunState,
+    selector::Selector,
+};
 use raft::Shards;
 
 /// Kinds of check whose target is on the machine that runs the check.
@@ -79,9 +82,7 @@ impl Topology {
     fn connect(&mut self, at: usize) {
         let row = Arc::clone(&self.rows[at]);
         // A pod that has ended, such as an evicted one, stays listed and HEALTHY, but has nothing to lose or to offer.
-        let is_active =
-            |phase: &String| phase.starts_with("Running") || phase.starts_with("Pending");
-        if pod_state(&row).is_some_and(|phase| !is_active(&phase)) {
+        if pod_state(&row) == Some(RunState::Stopped) {
             return;
         }
         for parent in &row.spec.depends_on {
@@ -128,17 +129,15 @@ fn component(row: &Resource) -> Component {
         HealthStatus::Maintenance => !row.state.health.is_paused(),
         // The pods of a dead node, for example.
         HealthStatus::Unknown => row.state.suppressed_by.is_some(),
-        HealthStatus::Healthy | HealthStatus::Warning => pod_state(row).is_some_and(|state| {
-            state.starts_with("Pending") || state.starts_with("Running, 0 of")
-        }),
+        HealthStatus::Healthy | HealthStatus::Warning => pod_state(row) == Some(RunState::NotReady),
     };
     Component { links: Vec::new(), is_down }
 }
 
-/// Returns the reason of a healthy pod from the Kubernetes source, which is the only record of its phase.
-fn pod_state(row: &Resource) -> Option<String> {
+/// Returns the state of a healthy pod from the Kubernetes source.
+fn pod_state(row: &Resource) -> Option<RunState> {
     let is_pod = row.spec.resource_type == ResourceType::KubernetesPod && source_of(row).is_some();
-    (is_pod && row.status() == HealthStatus::Healthy).then(|| row.state.health.reason())
+    if is_pod && row.status() == HealthStatus::Healthy { row.run_state() } else { None }
 }
 
 /// Classifies an entry of `depends_on`.

@@ -148,7 +148,8 @@ impl Judge {
         std::iter::successors(Some(id), move |id| {
             let case = &self.cases[id];
             let parent = case.target.parent.filter(|_| !case.is_in_maintenance(now))?;
-            self.cases[&parent].cuts_off_dependents(now).then_some(parent)
+            let cause = &self.cases[&parent];
+            (cause.cuts_off_dependents(now) && !cause.is_unrelated_to(case, now)).then_some(parent)
         })
     }
 

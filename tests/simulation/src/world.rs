@@ -142,6 +142,8 @@ pub(crate) struct Message {
     pub(crate) inbox: Inbox,
     /// The deduplication key.
     pub(crate) key: String,
+    /// The key that a webhook sees, which several deduplication keys may share.
+    pub(crate) group_key: String,
     pub(crate) lines: Vec<Line>,
     /// False if it says that everything under its key is over.
     pub(crate) is_open: bool,

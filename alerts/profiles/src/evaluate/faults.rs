@@ -238,6 +238,10 @@ impl<'a> Review<'a> {
         // A CRITICAL value also counts towards WARNING, so that an improvement does not pass through HEALTHY.
         for (index, condition) in rule.conditions.iter().enumerate().skip(breach.condition) {
             let mut fault = new_fault(&condition.fault, subject, &reason);
+            // Most symptoms linger for a moment after their cause. With a running timer, they would page as it ends.
+            if self.is_explained(rule, condition) && !self.is_open(&fault) {
+                continue;
+            }
             if let Some(limit) = condition.threshold(&tuning.limits) {
                 fault = fault.measuring(value(&breach.worst), Some(limit));
             }
@@ -250,7 +254,7 @@ impl<'a> Review<'a> {
             // A window still shows a blip that has ended. The timer runs on, so the next one opens the fault at once.
             let is_current = rule.latest.is_none()
                 || confirmed_at.is_some_and(|at| now.since(at) < REPLICATION_DELAY);
-            if is_current && !self.is_explained(rule, condition) || self.is_open(&fault) {
+            if is_current || self.is_open(&fault) {
                 fault.steps.push(step(rule, condition));
                 if condition.status == HealthStatus::Critical {
                     self.note_critical(rule.pending_for);

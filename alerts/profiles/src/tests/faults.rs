@@ -108,7 +108,7 @@ fn a_dismissed_or_pending_fault_of_a_vanished_subject_is_dropped() {
 
     tell_shard(
         &mut world,
-        &Input::Dismissed("full".into(), Some("/data".into()), model::Metrics::default()),
+        &Input::Dismissed("full".into(), Some("/data".into()), model::Metrics::default(), None),
     );
     world.run(2, &[]);
     assert_eq!(status(&world), Healthy);
@@ -213,7 +213,7 @@ fn a_window_opens_a_fault_only_while_it_goes_on_and_then_holds_it() {
 }
 
 #[test]
-fn a_symptom_opens_only_if_it_outlasts_its_cause() {
+fn a_symptom_opens_only_if_it_outlasts_its_cause_by_its_for() {
     let mut profile = profile(&volume_rule());
     let symptom = json!({"name": "errors", "expr": "mq_errors", "critical": "> 0", "for": "2m",
         "explained_by": ["full"], "reason": "errors"});
@@ -221,7 +221,9 @@ fn a_symptom_opens_only_if_it_outlasts_its_cause() {
     let mut world = World::with_entries(&[profile], "");
     world.run(15, &[(DATA, 99.0), ("mq_errors", 1.0)]);
     assert_eq!(world.faults(SERVER), ["full /data"]);
-    world.run(1, &[(DATA, 85.0)]);
+    world.run(7, &[(DATA, 85.0)]);
+    assert_eq!(world.faults(SERVER), ["full /data"]);
+    world.run(3, &[]);
     assert_eq!(world.faults(SERVER), ["errors", "full /data"]);
 }
 

@@ -8,6 +8,8 @@ use model::{
 use super::*;
 use crate::{Level, Outage, resource_subject};
 
+const PAGE_IS_OVER: &str = "team -db1 still has a WARNING, but its CRITICAL fault recovered";
+
 /// `team` gets CRITICAL and opens incidents; `bob` gets WARNING.
 fn harness() -> Harness {
     let warnings = json!({"receiver": "bob", "matchers": ["severity=\"warning\""]});
@@ -139,11 +141,67 @@ fn a_warning_that_outlasts_the_critical_fault_is_not_sent_again() {
     harness.raise_faults(&[("raid", Critical), ("swap", Warning)], &[]);
     harness.messages();
     harness.raise_faults(&[("swap", Warning)], &[("raid", Ending::Recovered)]);
-    assert_eq!(harness.messages().0, [""; 0]);
+    assert_eq!(harness.messages().0, [PAGE_IS_OVER]);
     assert_eq!(harness.dispatcher.alerts().count(), 1);
     harness.recover();
-    assert_eq!(harness.messages().0, ["bob -db1 is back up", "team -db1 is back up"]);
+    assert_eq!(harness.messages().0, ["bob -db1 is back up"]);
     assert_eq!(harness.dispatcher.incidents()[&1].state(), "resolved");
+}
+
+#[test]
+fn a_page_is_resolved_when_its_fault_ends_but_not_when_that_only_improves() {
+    let mut harness = harness();
+    harness.raise_faults(&[("certificate", Warning)], &[]);
+    harness.messages();
+    harness.raise_faults(&[("certificate", Warning), ("disk", Critical)], &[]);
+    let (_, key) = harness.messages();
+    harness.raise_faults(&[("certificate", Warning), ("disk", Warning)], &[]);
+    assert!(!harness.messages().0.iter().any(|text| text.starts_with("team")));
+    harness.raise_faults(&[("certificate", Warning)], &[("disk", Ending::Recovered)]);
+    harness.store();
+    harness.fail_over();
+    assert_eq!(harness.messages(), (vec![PAGE_IS_OVER.to_owned()], key));
+    harness.recover();
+    assert_eq!(harness.messages().0, ["bob -db1 is back up"]);
+}
+
+#[test]
+fn a_worse_outage_does_not_return_to_a_key_that_was_once_acknowledged() {
+    let mut harness = harness();
+    harness.raise_faults(&[("disk", Critical)], &[]);
+    let (_, first) = harness.messages();
+    harness.take_incident();
+    harness.raise_faults(&[("disk", Warning)], &[]);
+    harness.messages();
+    harness.raise_faults(&[("disk", Warning), ("swap", Warning)], &[]);
+    harness.messages();
+    harness.raise_faults(&[("disk", Critical), ("swap", Warning)], &[]);
+    let (texts, second) = harness.messages();
+    assert_eq!(texts, ["team +db1 is unhealthy"]);
+    assert_ne!(first, second);
+}
+
+#[test]
+fn a_new_warning_is_sent_if_an_outage_returns_with_it_before_its_recovery_was_sent() {
+    let mut harness = harness();
+    harness.raise_faults(&[("raid", Critical)], &[]);
+    harness.messages();
+    harness.recover();
+    harness.raise_faults(&[("raid", Critical), ("swap", Warning)], &[]);
+    assert_eq!(harness.messages().0, ["bob +db1 also has a WARNING: swap"]);
+}
+
+#[test]
+fn a_fault_pages_if_the_recovery_that_an_older_version_saw_has_not_been_sent() {
+    let mut harness = harness();
+    harness.raise_faults(&[("check", Critical)], &[]);
+    let (_, first) = harness.messages();
+    harness.recover();
+    harness.dispatcher.alerts.values_mut().for_each(|alert| alert.faults = None);
+    harness.raise_faults(&[("raid", Critical)], &[]);
+    let (texts, second) = harness.messages();
+    assert_eq!(texts, ["team +db1 is unhealthy"]);
+    assert_ne!(first, second);
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! The faults of a check. Each needs `failures` results to open and `successes` to end, as the status does.
 
-use super::{Fate, Origin, Update};
+use super::{Entry, Fate, Origin, Update};
 use crate::{
     Metrics, Outcome, Severity,
     fault::{Ending, OpenFault},
@@ -34,13 +34,35 @@ impl Update<'_> {
             faults.extend(measured.filter_map(|it| Some(it.opened(it.severity()?, self.now))));
             if faults.is_empty() && !reported.iter().any(Fault::is_unmeasured) {
                 let text = self.health.message(policy);
-                faults.push(OpenFault::new(Fault::CHECK, *severity, text, self.now));
+                // A check that stops naming its parts may still mean the same ones.
+                let is_known = metrics.facts().is_coarse
+                    && self.previous.iter().any(|it| {
+                        let is_of_part = it.origin == Origin::Check && it.fault.subject.is_some();
+                        is_of_part && it.is_open && it.fault.severity >= *severity
+                    });
+                let fault = OpenFault::new(Fault::CHECK, *severity, text, self.now);
+                faults.push(OpenFault { is_news: !is_known, ..fault });
+            }
+        }
+        // The status improves only after `successes` results. Until then, the faults that made it CRITICAL account for it.
+        let is_improving = verdict == Verdict::Failing(Severity::Critical)
+            && !matches!(outcome, Outcome::Failed { severity: Severity::Critical, .. });
+        let is_held = |entry: &Entry| {
+            is_improving && entry.is_open && entry.fault.severity == Severity::Critical
+        };
+        for fault in &mut faults {
+            let is_same =
+                |entry: &Entry| entry.origin == Origin::Check && entry.fault.id() == fault.id();
+            if self.previous.iter().any(|entry| is_same(entry) && is_held(entry)) {
+                fault.severity = Severity::Critical;
             }
         }
         // A target that fails as a whole shows nothing about its parts.
         let is_down = faults.iter().any(|fault| fault.id() == (Fault::CHECK, None));
+        let has_measured_parts = !is_down && !faults.is_empty();
         let now = self.now;
-        for entry in self.found(Origin::Check, faults, metrics.facts.is_none()) {
+        let is_coarse = metrics.facts.as_ref().is_none_or(|facts| facts.is_coarse);
+        for entry in self.found(Origin::Check, faults, is_coarse) {
             if entry.present >= policy.failures && matches!(verdict, Verdict::Failing(_)) {
                 entry.open(now);
             }
@@ -53,8 +75,10 @@ impl Update<'_> {
             let ending = marker.and_then(Fault::ending).unwrap_or(Ending::Recovered);
             match verdict {
                 Verdict::Passing if is_unmeasured => Fate::Ends(Ending::NoData),
+                _ if is_unmeasured && has_measured_parts => entry.unmeasured_or_expired(now),
                 _ if is_unmeasured => Fate::Unmeasured,
                 Verdict::Passing => Fate::Ends(ending),
+                _ if is_held(entry) => Fate::Stays,
                 // The last fault ends with the status, which does not count results that are too close together.
                 _ if entry.is_open && (outcome.is_passed() || entry.absent < policy.successes) => {
                     Fate::Stays

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use crate::{
-    HealthStatus, Metrics, Millis, Outcome, Policy, Resource, ResourceSpec, ResourceType,
+    HealthStatus, Metrics, Millis, Outcome, Policy, Resource, ResourceSpec, ResourceType, Severity,
     ShardTime, WallTime,
-    facts::Subject,
+    facts::{MAX_SUBJECTS, Subject, SubjectRole},
     fault::{Ending, FAULT_RULES},
     health::{Health, Input},
     observation::{Fault, SourceObservation},
@@ -70,6 +70,23 @@ fn mounts(all: &[(&str, f64)]) -> Input {
     Input::Observed(Outcome::passed(), metrics)
 }
 
+/// Returns a result that counts one part per letter. A single one is beyond the limits.
+fn units(names: &str) -> Input {
+    const WEIGHT: f64 = 100.0;
+    let subject = |name: String, role, value| Subject {
+        metric: "used".to_owned(),
+        name,
+        value,
+        role,
+        ..Subject::default()
+    };
+    let hint = subject(names.to_owned(), SubjectRole::Hint, 0.0);
+    let parts = names.chars().map(|name| subject(name.into(), SubjectRole::Counted, WEIGHT));
+    let mut metrics = Metrics::default().with("used", names.chars().map(|_| WEIGHT).sum());
+    metrics.facts_mut().subjects = [hint].into_iter().chain(parts).take(MAX_SUBJECTS).collect();
+    Input::Observed(Outcome::passed(), metrics)
+}
+
 fn failure(reason: &str, codes: &[&str]) -> Input {
     let mut metrics = Metrics::default();
     let fault = |code: &&str| Fault::new(code, *code).critical(Millis(0));
@@ -120,6 +137,51 @@ fn a_second_fault_of_a_check_needs_its_own_failures_and_an_outage_ends_none() {
 }
 
 #[test]
+fn a_standing_warning_does_not_become_critical_while_another_fault_improves() {
+    let result = |raid: Option<Severity>| {
+        let mut metrics = Metrics::default();
+        let fault = |code: &str, severity| match severity {
+            Severity::Warning => Fault::new(code, code).warning(Millis(0)),
+            Severity::Critical => Fault::new(code, code).critical(Millis(0)),
+        };
+        metrics.facts_mut().faults.push(fault("unit", Severity::Warning));
+        metrics.facts_mut().faults.extend(raid.map(|severity| fault("raid", severity)));
+        let is_critical = raid == Some(Severity::Critical);
+        let outcome =
+            if is_critical { Outcome::critical("raid") } else { Outcome::warning("unit") };
+        Input::Observed(outcome, metrics)
+    };
+    for improved in [Some(Severity::Warning), None] {
+        let mut host = Host::new();
+        Arc::make_mut(&mut host.row.spec).policy.successes = 2;
+        (0..2).for_each(|_| _ = host.observe(&result(Some(Severity::Critical))));
+        for expected in [vec!["raid"], vec![]] {
+            host.observe(&result(improved));
+            let faults = host.row.faults();
+            let critical = faults.iter().filter(|fault| fault.severity == Severity::Critical);
+            assert_eq!(critical.map(|fault| &*fault.code).collect::<Vec<_>>(), expected);
+        }
+    }
+}
+
+#[test]
+fn a_change_between_one_fault_and_its_parts_is_no_news() {
+    let mut whole = Metrics::default();
+    whole.facts_mut().is_coarse = true;
+    let mut part = Metrics::default();
+    part.facts_mut().faults.push(full("/"));
+    for (first, second) in [(&whole, &part), (&part, &whole)] {
+        let mut host = Host::new();
+        for metrics in [first, first, second, second] {
+            host.observe(&Input::Observed(Outcome::critical("full"), metrics.clone()));
+        }
+        let faults = host.row.faults();
+        let measured = faults.iter().filter(|fault| fault.is_measured);
+        assert_eq!(measured.map(|fault| fault.is_news).collect::<Vec<_>>(), [false]);
+    }
+}
+
+#[test]
 fn each_mount_beyond_a_limit_is_a_fault() {
     let mut host = Host::new();
     host.observe(&mounts(&[("/var", 97.0), ("/data", 40.0)]));
@@ -134,6 +196,57 @@ fn each_mount_beyond_a_limit_is_a_fault() {
 }
 
 #[test]
+fn the_parts_that_a_list_has_no_room_for_share_one_fault() {
+    let mut host = Host::new();
+    host.observe(&units("abcdefg"));
+    assert!(host.observe(&units("abcdefgh")));
+    assert_eq!(host.open()[7..], ["used:"]);
+    assert!(host.row.faults()[7].is_news);
+    host.observe(&units("bcdefgh"));
+    assert_eq!((host.open().len(), host.endings()), (7, vec![Ending::Recovered]));
+    assert!(!host.row.faults()[6].is_news, "h has already been notified");
+}
+
+#[test]
+fn a_part_that_another_displaces_from_the_list_has_not_recovered() {
+    let mut host = Host::new();
+    host.observe(&units("bcdefgh"));
+    host.observe(&units("abcdefgh"));
+    assert!(host.open().contains(&"used:h?".to_owned()));
+    assert_eq!(host.endings(), []);
+    host.observe(&units("abcdefg"));
+    assert_eq!((host.open().len(), host.endings()), (7, vec![Ending::Recovered; 2]));
+}
+
+#[test]
+fn a_mount_that_leaves_a_full_list_recovers_only_if_the_last_one_has_space() {
+    for (last, endings) in [(96.0, vec![]), (20.0, vec![Ending::Recovered])] {
+        let mut host = Host::new();
+        host.observe(&mounts(&[("/var", 96.0)]));
+        let mut others = ["/a", "/b", "/c", "/d", "/e", "/f", "/g", "/h"].map(|name| (name, 99.0));
+        others[MAX_SUBJECTS - 1].1 = last;
+        host.observe(&mounts(&others));
+        assert_eq!(host.endings(), endings);
+    }
+}
+
+#[test]
+fn an_unmeasured_fault_of_a_failing_check_ends_after_a_day_unless_the_target_is_down() {
+    let mut metrics = Metrics::default();
+    let fault = |code| Fault::new(code, code).critical(Millis(0));
+    metrics.facts_mut().faults = vec![fault("lag"), fault("slots").unmeasured()];
+    let partial = Input::Observed(Outcome::critical("lag"), metrics);
+    for (later, endings) in [(partial, vec![Ending::NoData]), (failure("refused", &[]), vec![])] {
+        let mut host = Host::new();
+        (0..2).for_each(|_| _ = host.observe(&failure("both", &["lag", "slots"])));
+        (0..DAY).for_each(|_| _ = host.observe(&later));
+        assert!(host.open().contains(&"slots:?".to_owned()));
+        host.observe(&later);
+        assert_eq!(host.endings(), endings);
+    }
+}
+
+#[test]
 fn a_threshold_without_values_stays_open_for_a_day_or_until_it_is_dismissed() {
     for is_dismissed in [false, true] {
         let mut host = Host::new();
@@ -142,8 +255,7 @@ fn a_threshold_without_values_stays_open_for_a_day_or_until_it_is_dismissed() {
         assert_eq!(host.open(), ["used:/var?"]);
         assert_eq!(host.row.status(), HealthStatus::Critical);
         assert!(host.row.state.health.reason().ends_with("(not measured any more)"));
-        let dismissal =
-            Input::Dismissed("used".to_owned(), Some("/var".to_owned()), Metrics::default());
+        let dismissal = host.row.dismissal("used", Some("/var"));
         host.observe(&if is_dismissed { dismissal } else { passed() });
         let expected = if is_dismissed { Ending::Dismissed } else { Ending::NoData };
         assert_eq!((host.row.status(), host.endings()), (HealthStatus::Healthy, vec![expected]));

@@ -33,6 +33,7 @@ pub(super) struct Target {
     /// Responds to NTP and DNS.
     pub(super) udp_port: u16,
     pub(super) ca_file: PathBuf,
+    pub(super) community_file: PathBuf,
     _directory: TempDir,
 }
 
@@ -46,6 +47,8 @@ impl Target {
         let directory = tempfile::tempdir().unwrap();
         let ca_file = directory.path().join("ca.pem");
         std::fs::write(&ca_file, certificate.pem()).unwrap();
+        let community_file = directory.path().join("community.txt");
+        std::fs::write(&community_file, "public").unwrap();
         let key = PrivateKeyDer::Pkcs8(key.serialize_der().into());
         let config = ServerConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()))
             .with_safe_default_protocol_versions()
@@ -65,7 +68,7 @@ impl Target {
             }
         });
         thread::spawn(move || serve_udp(&socket));
-        Self { tls_port, udp_port, ca_file, _directory: directory }
+        Self { tls_port, udp_port, ca_file, community_file, _directory: directory }
     }
 }
 

@@ -17,6 +17,9 @@ pub(super) const MAX_SERVERS: usize = 16;
 /// Supported record types (RFC 1035 and later).
 const RECORD_TYPES: &[&str] = &["A", "AAAA", "CNAME", "MX", "NS", "PTR", "SOA", "SRV", "TXT"];
 
+/// The keys without which the metrics of a comparison are absent.
+const COMPARISON: &str = "`servers` or `zone`";
+
 /// See [`Check::ABOUT`].
 #[derive(Deserialize)]
 pub struct DnsCheck {
@@ -109,19 +112,23 @@ resources:
     ];
     const METRICS: Option<&'static [Metric]> = Some(&[
         timings::DURATION,
-        Metric::new("answers", "", "Number of records of the queried type."),
-        Metric::new("servers", "", "Number of addresses of compared servers."),
+        Metric::new("answers", "", "Number of records of the queried type.")
+            .needing("a check without `servers` and `zone`"),
+        Metric::new("servers", "", "Number of addresses of compared servers.").needing(COMPARISON),
         Metric::new(
             "servers_failed",
             "",
             "Number of those addresses that are silent or lame, or return an error.",
-        ),
+        )
+        .needing(COMPARISON),
         Metric::new(
             "distinct_answers",
             "",
             "Number of different answers among the compared servers.",
-        ),
-        Metric::new("serial_lag", "", "Difference between the newest and the oldest SOA serial."),
+        )
+        .needing(COMPARISON),
+        Metric::new("serial_lag", "", "Difference between the newest and the oldest SOA serial.")
+            .needing("`compare_serials`, and `zone` or the SOA records of `servers`"),
     ]);
 
     fn validate(document: &Map<String, Value>, found: &mut KeyProblems) {

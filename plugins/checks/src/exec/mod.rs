@@ -4,6 +4,7 @@
 
 mod action;
 mod declared;
+mod faults;
 mod names;
 mod output;
 mod perfdata;
@@ -102,7 +103,11 @@ impl ExecProbe {
         put(metrics, "duration_ms", millis(budget.elapsed()));
         let output = PluginOutput::of(&ended);
         names::record(&output.data, metrics);
-        verdict::of(self.program.name(), ended.status, &output.text)
+        let outcome = verdict::of(self.program.name(), ended.status, &output.text)?;
+        if let Outcome::Failed { severity, .. } = &outcome {
+            faults::record(&output.data, *severity, metrics);
+        }
+        Ok(outcome)
     }
 
     /// Starts the program on a file I/O thread, because the plugin directory may be a network mount that hangs.

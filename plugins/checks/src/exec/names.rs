@@ -16,7 +16,8 @@ const SUFFIX_LEN: usize = ":64".len();
 
 /// Records the items in the plugin's order, up to the metric limit.
 pub(super) fn record(lines: &[String], metrics: &mut Metrics) {
-    for PerfValue { label, value, unit } in lines.iter().flat_map(|line| perfdata::parse(line)) {
+    let items = lines.iter().flat_map(|line| perfdata::parse(line));
+    for PerfValue { label, value, unit, .. } in items {
         if metrics.extra.len() >= MAX_EXTRA {
             return;
         }

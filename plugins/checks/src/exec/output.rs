@@ -51,11 +51,11 @@ fn is_data(text: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use model::Metrics;
+    use model::{Metrics, Severity, observation::MAX_FAULTS};
     use proptest::prelude::*;
 
     use super::*;
-    use crate::exec::names::record;
+    use crate::exec::{faults, names::record};
 
     #[test]
     fn text_and_performance_data_are_separated() {
@@ -92,6 +92,18 @@ mod tests {
             record(&PluginOutput::parse(&lines.join("\n")).data, &mut metrics);
             prop_assert!(metrics.extra.len() <= model::metrics::MAX_EXTRA);
             prop_assert!(metrics.iter().all(|(_, value)| value.is_finite()));
+        }
+
+        #[test]
+        fn any_ranges_yield_bounded_faults(line in "([a-z/]{1,3}=[-0-9.e]{1,4}[s%]?(;@?[-~0-9.,e]{0,4}:?[-0-9é%]{0,3}){0,4} ){0,200}") {
+            let mut metrics = Metrics::default();
+            faults::record(&[line], Severity::Warning, &mut metrics);
+            let metrics = metrics.sanitized();
+            prop_assert!(metrics.facts().faults.len() <= MAX_FAULTS);
+            for fault in &metrics.facts().faults {
+                prop_assert_eq!(fault.severity(), Some(Severity::Warning));
+                prop_assert!(fault.subject().is_some() && fault.value().is_some());
+            }
         }
     }
 }

@@ -1,5 +1,5 @@
 //! Parses performance data: `'label'=value[UOM];[warn];[crit];[min];[max]`, separated by spaces (Monitoring Plugins
-//! guidelines, "Performance data"). Thresholds are ignored because the plugin has already applied them.
+//! guidelines, "Performance data" and "Threshold and ranges").
 
 /// Maximum distance to a label's closing quote, in bytes.
 const MAX_LABEL_BYTES: usize = 1_000;
@@ -13,6 +13,49 @@ pub(super) struct PerfValue {
     pub(super) value: f64,
     /// The unit, as written by the plugin.
     pub(super) unit: String,
+    /// The plugin's own range for WARNING.
+    pub(super) warning: Option<Range>,
+    /// Its range for CRITICAL.
+    pub(super) critical: Option<Range>,
+}
+
+/// A range, `[@][START:]END`, in the unit of the value. It includes both ends.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub(super) struct Range {
+    pub(super) start: f64,
+    pub(super) end: f64,
+    /// True if the values inside it are the bad ones.
+    is_inverted: bool,
+}
+
+impl Range {
+    /// Many plugins write `0;0` for thresholds that are not set.
+    const ZERO: Self = Self { start: 0.0, end: 0.0, is_inverted: false };
+
+    /// Returns `None` if the text is empty or invalid, or has another unit than the value.
+    fn parse(text: &str, unit: &str) -> Option<Self> {
+        let bound = |text: &str| {
+            let (value, own_unit) = number(text)?;
+            (own_unit.is_empty() || own_unit == unit).then_some(value)
+        };
+        let is_inverted = text.starts_with('@');
+        let text = text.strip_prefix('@').unwrap_or(text);
+        let start = match text.split_once(':') {
+            None | Some(("", _)) => 0.0,
+            Some(("~", _)) => f64::NEG_INFINITY,
+            Some((start, _)) => bound(start)?,
+        };
+        let end = match text.split_once(':') {
+            None => bound(text)?,
+            Some((_, "")) => f64::INFINITY,
+            Some((_, end)) => bound(end)?,
+        };
+        (start <= end).then_some(Self { start, end, is_inverted })
+    }
+
+    pub(super) fn is_violated_by(self, value: f64) -> bool {
+        (self.start..=self.end).contains(&value) == self.is_inverted
+    }
 }
 
 /// Parses the items of a line. Skips items without a numeric value, such as `U` (unknown).
@@ -26,9 +69,21 @@ pub(super) fn parse(line: &str) -> impl Iterator<Item = PerfValue> {
         Some((label, value))
     });
     items.filter_map(|(label, item)| {
-        let (value, unit) = number(item.split(';').next()?)?;
+        let mut fields = item.split(';');
+        let (value, unit) = number(fields.next()?)?;
+        let mut ranges = [fields.next(), fields.next()].map(|text| Range::parse(text?, unit));
+        if ranges == [Some(Range::ZERO); 2] {
+            ranges = [None; 2];
+        }
+        let [warning, critical] = ranges;
         let label = label.trim().replace("''", "'");
-        (!label.is_empty()).then(|| PerfValue { label, value, unit: unit.to_owned() })
+        (!label.is_empty()).then(|| PerfValue {
+            label,
+            value,
+            unit: unit.to_owned(),
+            warning,
+            critical,
+        })
     })
 }
 
@@ -65,6 +120,29 @@ mod tests {
 
     fn read_all(line: &str) -> Vec<(String, f64, String)> {
         parse(line).map(|found| (found.label, found.value, found.unit)).collect()
+    }
+
+    #[test]
+    fn ranges_follow_the_guidelines_and_an_invalid_one_is_absent() {
+        for (range, expected) in [
+            ("10", Some([true, false, false, true])),
+            ("10s", Some([true, false, false, true])),
+            ("10:", Some([true, true, false, false])),
+            ("~:10", Some([false, false, false, true])),
+            (":10,5", Some([true, false, false, true])),
+            ("5:10", Some([true, true, false, true])),
+            ("@0:10", Some([false, true, true, false])),
+            ("", None),
+            ("@", None),
+            ("10:5", None),
+            ("10ms", None),
+            ("1:2:3", None),
+        ] {
+            let item = parse(&format!("a=1s;;{range};0")).next().unwrap();
+            let violated =
+                |range: Range| [-1.0, 0.0, 10.0, 11.0].map(|value| range.is_violated_by(value));
+            assert_eq!(item.critical.map(violated), expected, "{range}");
+        }
     }
 
     #[test]

@@ -97,6 +97,17 @@ async fn semantics_4_only_warning_and_critical_are_the_targets_failures() {
 }
 
 #[tokio::test]
+async fn only_a_plugin_that_fails_has_faults_for_its_labels() {
+    for (status, expected) in [(0, &[][..]), (2, &[Some("/"), Some("/srv")][..])] {
+        let script = format!("echo 'DISK | /=97%;80;90 /srv=91%;80;90'; exit {status}");
+        let result = sh(&script, TEST_TIMEOUT).await;
+        let faults = &result.measured().unwrap().1.facts().faults;
+        let subjects: Vec<_> = faults.iter().map(model::observation::Fault::subject).collect();
+        assert_eq!(subjects, expected);
+    }
+}
+
+#[tokio::test]
 async fn program_and_its_children_are_killed_at_the_deadline() {
     let dir = become_subreaper();
     let [parent, child, apart] = ["parent", "child", "apart"].map(|name| dir.path().join(name));

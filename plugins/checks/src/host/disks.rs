@@ -135,6 +135,13 @@ fn is_full(state: &StatVfs) -> bool {
 fn report_errors(disks: &[(Mount, Usage)], sample: &mut Sample) {
     for (disk, usage) in disks {
         let point = disk.point.to_string_lossy();
+        let is_unmeasured = match usage {
+            Usage::Known(_) => false,
+            // The mounts of containers are many, and only root has ever read them.
+            Usage::Unreadable => !is_temporary(disk),
+            Usage::Failed(_) | Usage::Hung => true,
+        };
+        sample.unmeasured.extend(is_unmeasured.then(|| point.to_string()));
         match usage {
             Usage::Failed(error) => {
                 let reason = format!("file system {point} has failed: {error}");

@@ -137,6 +137,19 @@ impl Inventory {
         faults
     }
 
+    /// Returns the names of the permanent mounts and devices that a sample does not have, also during a boot.
+    pub(super) fn absent(&self, sample: &Sample) -> Vec<String> {
+        let mut names = Vec::new();
+        for ((kind, name), since) in &self.arrivals {
+            let is_present = sample.parts.get(kind).is_some_and(|parts| parts.contains_key(name));
+            // An interface without a link is still measured.
+            if *since == ALWAYS && *kind != Kind::Link && !is_present {
+                names.push(name.clone());
+            }
+        }
+        names
+    }
+
     /// Updates the parts of one kind, and returns the names of the missing ones.
     fn compare(
         &mut self,

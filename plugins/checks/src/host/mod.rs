@@ -45,7 +45,7 @@ use kit::{
 };
 use model::{
     Metrics, Miss, Outcome, Policy, ResourceId, Severity, WallTime, details::Details,
-    facts::Subject, kind::Check, outcome::sanitize,
+    diagnosis::Diagnosis, facts::Subject, kind::Check, outcome::sanitize,
 };
 use parking_lot::Mutex;
 use tokio::time::Instant;
@@ -56,7 +56,7 @@ pub use self::{
     volumes::{Volume, volumes},
 };
 use self::{
-    inventory::Inventory,
+    inventory::{Inventory, Kind, Lifetime},
     rules::{Fault, Ignored},
     sample::Sample,
     sampler::{Sampler, Timed},
@@ -117,7 +117,7 @@ impl Prober for Host {
             thresholds,
             ignored: Ignored(check.ignore),
             inventory: Mutex::new(None),
-            vanished: Mutex::default(),
+            vanished: Mutex::new(None),
             last: Mutex::new(None),
             assessor: self.findings.clone().map(|store| Assessor::new(store, context.spec, "")),
         }))
@@ -135,7 +135,8 @@ struct HostProbe {
     ignored: Ignored,
     /// `None` before the first check.
     inventory: Mutex<Option<Inventory>>,
-    vanished: Mutex<Vanished>,
+    /// `None` before the first check.
+    vanished: Mutex<Option<Vanished>>,
     last: Mutex<Option<Timed>>,
     assessor: Option<Assessor>,
 }
@@ -159,7 +160,12 @@ impl HostProbe {
 
     fn diagnose(&self, at: WallTime, sample: &Sample) -> ProbeResult {
         let mut inventory = self.inventory.lock();
-        let inventory = inventory.get_or_insert_with(|| self.stored_inventory());
+        let inventory = inventory.get_or_insert_with(|| {
+            Inventory::restore(&self.host.node, self.stored_diagnosis().as_deref())
+        });
+        let mut vanished = self.vanished.lock();
+        let vanished =
+            vanished.get_or_insert_with(|| Vanished::restore(self.stored_diagnosis().as_deref()));
         let mut faults = sample.faults.clone();
         faults.extend(inventory.update(sample, at, &self.thresholds, &self.ignored));
         faults.retain(|fault| !self.ignored.covers(fault.rule, &fault.part));
@@ -174,8 +180,13 @@ impl HostProbe {
         let mut metrics = sample.metrics.clone();
         let facts = metrics.facts_mut();
         facts.faults.extend(faults.iter().map(Fault::reported));
-        facts.faults.extend(self.vanished.lock().update(&faults, sample, at));
+        let absent = inventory.absent(sample);
+        facts.faults.extend(vanished.update(&faults, sample, &absent, at));
+        // They come last, because a node accepts only so many conditions from an agent.
+        diagnosis.conditions.extend(vanished.conditions());
         facts.subjects = subjects(sample, &self.policy);
+        facts.unmeasured = absent;
+        facts.unmeasured.extend_from_slice(&sample.unmeasured);
         ProbeResult::Diagnosed {
             outcome: evaluate(sample, faults).sanitized(),
             metrics: metrics.sanitized(),
@@ -183,10 +194,9 @@ impl HostProbe {
         }
     }
 
-    fn stored_inventory(&self) -> Inventory {
-        let rows = self.host.diagnoses.as_ref().map(|store| store.diagnosed()).unwrap_or_default();
-        let own = rows.iter().find(|row| *row.id() == self.id);
-        Inventory::restore(&self.host.node, own.and_then(|row| row.state.diagnosis.as_deref()))
+    fn stored_diagnosis(&self) -> Option<Arc<Diagnosis>> {
+        let rows = self.host.diagnoses.as_ref()?.diagnosed();
+        rows.iter().find(|row| *row.id() == self.id)?.state.diagnosis.clone()
     }
 }
 
@@ -230,5 +240,9 @@ fn subjects(sample: &Sample, policy: &Policy) -> Vec<Subject> {
     let mut judged: Vec<(_, &Vec<Subject>)> =
         sample.subjects.iter().filter_map(with_level).collect();
     judged.sort_by_key(|(level, _)| Reverse(*level));
-    judged.into_iter().flat_map(|(_, subjects)| subjects.iter().cloned()).collect()
+    let with_lifetime = |subject: &Subject| {
+        let lifetime = sample.parts.get(&Kind::Mount).and_then(|mounts| mounts.get(&subject.name));
+        Subject { is_transient: lifetime == Some(&Lifetime::Temporary), ..subject.clone() }
+    };
+    judged.into_iter().flat_map(|(_, subjects)| subjects).map(with_lifetime).collect()
 }

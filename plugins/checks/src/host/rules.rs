@@ -18,7 +18,7 @@ pub(super) enum Rule {
 
 impl Rule {
     /// Returns its name in `ignore`.
-    fn name(self) -> &'static str {
+    pub(super) fn name(self) -> &'static str {
         match self {
             Self::ReadOnly => "read_only",
             Self::FailedMount => "failed_mount",

@@ -26,6 +26,8 @@ pub(super) struct Sample {
     pub(super) optional: Vec<(String, f64)>,
     /// The file systems, devices, units or cgroups behind each metric, worst first.
     pub(super) subjects: BTreeMap<String, Vec<Subject>>,
+    /// The mounts whose usage cannot be read.
+    pub(super) unmeasured: Vec<String>,
     pub(super) series: Samples,
     pub(super) facts: Vec<(String, String)>,
     pub(super) tables: Vec<Table>,
@@ -84,7 +86,13 @@ impl Sample {
         let subjects = self.subjects.entry(metric.to_owned()).or_default();
         let position = subjects
             .partition_point(|known| known.role == SubjectRole::Hint || known.value >= value);
-        let subject = Subject { metric: metric.to_owned(), name: name.to_owned(), value, role };
+        let subject = Subject {
+            metric: metric.to_owned(),
+            name: name.to_owned(),
+            value,
+            role,
+            ..Subject::default()
+        };
         subjects.insert(position, subject);
         subjects.truncate(MAX_SUBJECTS);
     }
@@ -105,6 +113,7 @@ impl Sample {
         self.facts.extend_from_slice(&part.facts);
         self.tables.extend_from_slice(&part.tables);
         self.subjects.extend(part.subjects.clone());
+        self.unmeasured.extend_from_slice(&part.unmeasured);
         self.problems.extend_from_slice(&part.problems);
         self.faults.extend_from_slice(&part.faults);
         self.not_monitored.extend(part.not_monitored.clone());

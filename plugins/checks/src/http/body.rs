@@ -194,8 +194,11 @@ pub(super) async fn read_at_most(
 }
 
 /// Drains a body without assertions, up to 1 MiB or the time limit, to verify that it is not truncated. A body that is
-/// still arriving at the limit passes; one that stalls before its `Content-Length` fails.
-pub(super) async fn drain(response: &mut HttpResponse, budget: Budget) -> Result<(), ProbeError> {
+/// still arriving at the limit passes; one that stalls before its `Content-Length` fails. Returns the bytes received.
+pub(super) async fn drain(
+    response: &mut HttpResponse,
+    budget: Budget,
+) -> Result<usize, ProbeError> {
     let announced = response.content_length().is_some();
     let until = if announced { budget.end() } else { budget.at_most(STREAM_TIMEOUT).end() };
     let (mut received, mut last_read) = (0, Instant::now());
@@ -203,16 +206,15 @@ pub(super) async fn drain(response: &mut HttpResponse, budget: Budget) -> Result
         let deadline = if announced { until } else { until.min(last_read + STREAM_IDLE_TIMEOUT) };
         match timeout_at(deadline, response.next_chunk()).await {
             Ok(Ok(Some(chunk))) => received += chunk.len(),
-            Ok(Ok(None)) => return Ok(()),
-            Ok(Err(error)) => return if response.is_framed() { Err(error) } else { Ok(()) },
+            Ok(Err(error)) if response.is_framed() => return Err(error),
             Err(_) if announced && last_read.elapsed() > STREAM_IDLE_TIMEOUT => {
                 return Err(timeout_error(response));
             }
-            Err(_) => return Ok(()),
+            Ok(Ok(None) | Err(_)) | Err(_) => break,
         }
         last_read = Instant::now();
     }
-    Ok(())
+    Ok(received)
 }
 
 /// Evaluates all assertions.

@@ -205,7 +205,8 @@ resources:
         timings::TLS,
         timings::FIRST_BYTE,
         Metric::new("status_code", "", "The status of the last response."),
-        Metric::new("body_bytes", "bytes", "The size of the body, decompressed."),
+        Metric::new("body_bytes", "bytes", "The size of the body as it is sent.")
+            .needing("a body or a `Content-Length`"),
         timings::CERTIFICATE,
     ]);
 

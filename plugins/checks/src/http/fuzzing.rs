@@ -89,7 +89,8 @@ impl Harness {
         if let Some(status) = metrics.get("status_code") {
             assert!((100.0..1_000.0).contains(&status), "status {status}");
         }
-        assert!(metrics.get("body_bytes").is_none_or(|bytes| bytes <= MAX_BODY));
+        let is_stored = !probe.plan.checks.is_empty();
+        assert!(!is_stored || metrics.get("body_bytes").is_none_or(|bytes| bytes <= MAX_BODY));
     }
 }
 

@@ -40,7 +40,7 @@ use client::{
     tls::Expiry,
 };
 use futures_util::future::BoxFuture;
-use hyper::{HeaderMap, Request, body::Bytes};
+use hyper::{HeaderMap, Method, Request, body::Bytes};
 use kit::{CheckContext, CheckKind, Probe, ProbeResult, Prober, Shared};
 use model::{Metrics, Outcome, spec::Origin};
 use tokio::time::Instant;
@@ -298,7 +298,12 @@ impl HttpProbe {
         self.check_status(hop, response)?;
         if self.plan.checks.is_empty() {
             // Without body assertions, reading the body does not count towards the duration.
-            return body::drain(response, budget).await;
+            let received = body::drain(response, budget).await?;
+            // Only the header has the size of a body that is too large to read, or that HEAD omits.
+            let announced = response.content_length().and_then(|bytes| bytes.try_into().ok());
+            measurements.body_bytes =
+                announced.or((hop.method != Method::HEAD).then_some(received));
+            return Ok(());
         }
         let content = body::read(response, budget).await;
         measurements.duration = Some(budget.elapsed());

@@ -38,7 +38,8 @@ resources:
         Metric::new("loss_percent", "%", "Requests without a reply."),
         Metric::new("rtt_avg_ms", "ms", "Average round-trip time."),
         Metric::new("rtt_max_ms", "ms", "Maximum round-trip time."),
-        Metric::new("jitter_ms", "ms", "Average difference between consecutive round-trip times."),
+        Metric::new("jitter_ms", "ms", "Average difference between consecutive round-trip times.")
+            .needing("a `count` of at least 2"),
         timings::RESOLVE,
     ]);
 

@@ -103,12 +103,14 @@ resources:
     const METRICS: Option<&'static [Metric]> = Some(&[
         timings::DURATION,
         Metric::new("open_ports", "", "Number of open ports."),
-        Metric::new("refused_ports", "", "Ports of `host` that refused the connection."),
+        Metric::new("refused_ports", "", "Ports of `host` that refused the connection.")
+            .needing("`host`"),
         Metric::new(
             "silent_ports",
             "",
             "Ports of `host` that did not respond, or were unreachable.",
-        ),
+        )
+        .needing("`host`"),
         Metric::new("missing_ports", "", "Expected ports that are not open."),
         Metric::new("unexpected_ports", "", "Open ports that are neither expected nor accepted."),
     ]);

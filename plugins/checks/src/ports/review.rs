@@ -46,17 +46,17 @@ pub fn review(
         None if check.expect.is_none() => current.open.keys().copied().collect(),
         None => BTreeSet::new(),
     };
+    let before = previous.map(|previous| previous.open).unwrap_or_default();
     // The scan may have started before the declaration changed.
     let selection = Selection::decode(diagnosis).unwrap_or_else(|| Selection::of(&check));
     let stored = resource.state.diagnosis.as_deref().and_then(Selection::decode);
     if let Some(earlier) = stored.filter(|_| check.expect.is_none()) {
         let has_host = check.host.is_some();
-        let first_seen =
-            current.open.keys().filter(|port| !earlier.covers(**port, &selection, has_host));
+        let new = current.open.keys().filter(|port| !before.contains_key(port));
+        let first_seen = new.filter(|port| !earlier.covers(**port, &selection, has_host));
         let capacity = MAX_PORTS.saturating_sub(current.baseline.len());
         current.baseline.extend(first_seen.take(capacity));
     }
-    let before = previous.map(|previous| previous.open).unwrap_or_default();
     for (port, listener) in &mut current.open {
         listener.since = before.get(port).map_or(now, |before| before.since);
     }

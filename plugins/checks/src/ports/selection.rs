@@ -39,7 +39,7 @@ impl Selection {
         (format!("{PREFIX}{keys}"), WallTime(0))
     }
 
-    /// Returns true if this selection would have found a port that a `later` one has found open.
+    /// Returns true if this selection would certainly have found a port that a `later` one has found open.
     pub(super) fn covers(&self, port: Port, later: &Self, has_host: bool) -> bool {
         let by_default = !has_host || COMMON_PORTS.contains(&port.number);
         self.scan.as_ref().map_or(by_default, |scan| scan.contains(port))

@@ -36,8 +36,12 @@ resources:
             "Text that the response must contain; without `send`, the server's greeting.",
         ),
     ];
-    const METRICS: Option<&'static [Metric]> =
-        Some(&[timings::DURATION, timings::RESOLVE, timings::CONNECT, timings::FIRST_BYTE]);
+    const METRICS: Option<&'static [Metric]> = Some(&[
+        timings::DURATION,
+        timings::RESOLVE,
+        timings::CONNECT,
+        timings::FIRST_BYTE.needing("`expect`"),
+    ]);
 
     fn warnings(&self, found: &mut KeyProblems) {
         host_names::address(&self.address, found);

@@ -5,6 +5,9 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use client::error::own_fault;
+use model::attempt::Attempt;
+
 /// The reason that a sink operation failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SinkError {
@@ -12,6 +15,16 @@ pub enum SinkError {
     #[error("{location} is not accepting events: {problem}; {remedy}")]
     Unavailable {
         /// The file or address.
+        location: String,
+        /// The problem.
+        problem: String,
+        /// The fix, for the operator.
+        remedy: &'static str,
+    },
+    /// Like [`Self::Unavailable`], through a fault of this node that says nothing about the sink.
+    #[error("cannot reach {location}: {problem}; {remedy}")]
+    OwnSide {
+        /// The address.
         location: String,
         /// The problem.
         problem: String,
@@ -61,6 +74,15 @@ impl From<client::tls::TlsFilesError> for SinkError {
 }
 
 impl SinkError {
+    /// Creates the error for a failed connection. `remedy` applies unless this node is at fault.
+    #[must_use]
+    pub fn of(attempt: Attempt, location: String, problem: String, remedy: &'static str) -> Self {
+        match own_fault(attempt) {
+            Some(remedy) => Self::OwnSide { location, problem, remedy },
+            None => Self::Unavailable { location, problem, remedy },
+        }
+    }
+
     /// Converts a file error, with a remedy that depends on its kind.
     #[must_use]
     pub fn io(path: &Path, error: &Error) -> Self {
@@ -78,5 +100,27 @@ fn remedy(kind: ErrorKind) -> &'static str {
         ErrorKind::ReadOnlyFilesystem => "mount the file system read-write",
         ErrorKind::NotFound | ErrorKind::NotADirectory => "create the directory",
         _ => "check the disk; retrying automatically",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use model::{
+        Miss,
+        attempt::{Cause, Phase},
+    };
+
+    use super::*;
+
+    #[test]
+    fn only_a_failure_of_the_sink_names_its_remedy() {
+        let message = |attempt| {
+            SinkError::of(attempt, "db:5432".into(), "failed".into(), "start it").to_string()
+        };
+        assert!(message(Attempt::new(Phase::Connecting, Cause::Refused)).ends_with("start it"));
+        assert_eq!(
+            message(Attempt::missed(Miss::NoRoute)),
+            "cannot reach db:5432: failed; the fault is on Bellwether's side: check its routes"
+        );
     }
 }

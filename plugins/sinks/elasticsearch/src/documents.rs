@@ -10,6 +10,7 @@ use kit::sink::{
 use model::{
     Offset, Resource, ResourceId, ResourceType, ShardId,
     event::{ClusterIdentity, Description, Event, EventKind},
+    fault::{EndedFault, OpenFault},
 };
 use serde_json::{Value, json};
 use uuid::Uuid;
@@ -50,6 +51,9 @@ pub(crate) fn of_batch(
     for event in &batch.events {
         let id = event.id(cluster);
         let mut source = event_fields(event, id, cluster);
+        if version != SchemaVersion::V1 {
+            add_faults(&mut source, event);
+        }
         let document = |family, source: &Value| Document {
             index: Index::at(family, event.time),
             id,
@@ -109,6 +113,19 @@ fn event_fields(event: &Event, id: Uuid, cluster: &ClusterIdentity) -> Value {
     source
 }
 
+/// Adds the same fields as the event has in other sinks. Empty ones are omitted.
+fn add_faults(source: &mut Value, event: &Event) {
+    if let Some(code) = event.reason_code {
+        source["reason_code"] = code.as_str().into();
+    }
+    if !event.faults.is_empty() {
+        source["faults"] = event.faults.iter().map(OpenFault::to_json).collect();
+    }
+    if !event.ended_faults.is_empty() {
+        source["ended_faults"] = event.ended_faults.iter().map(EndedFault::to_json).collect();
+    }
+}
+
 fn of_gap(gap: Gap, shard: ShardId, cluster: &ClusterIdentity) -> Document {
     let event = gap.to_cloudevent(shard, cluster);
     let source = json!({
@@ -134,4 +151,42 @@ fn describe(id: &ResourceId, kind: ResourceType, description: Option<&Descriptio
     };
     let labels: Vec<_> = labels.iter().map(|(key, value)| format!("{key}={value}")).collect();
     json!({"id": id, "type": kind, "name": name, "namespace": namespace, "cluster": cluster_id, "labels": labels})
+}
+
+#[cfg(test)]
+mod tests {
+    use kit::testing;
+    use model::{
+        Severity, WallTime,
+        fault::{Ending, ReasonCode},
+    };
+
+    use super::*;
+
+    #[test]
+    fn event_and_health_documents_have_the_faults_except_in_version_1() {
+        let fault = |code| OpenFault::new(code, Severity::Warning, "is bad", WallTime(0));
+        let ended = EndedFault { fault: fault("raid"), how: Ending::NoData, at: WallTime(1) };
+        let mut batch = testing::batch(0, [1]);
+        batch.events[0].faults = vec![fault("disk")];
+        batch.events[0].ended_faults = vec![ended];
+        batch.events[0].reason_code = Some(ReasonCode::Faults);
+
+        for (version, expected) in [
+            (SchemaVersion::V2, json!(["faults", "disk", "no_data"])),
+            (SchemaVersion::V1, json!([null, null, null])),
+        ] {
+            let documents = of_batch(&batch, &testing::cluster(1, 1), version);
+            assert_eq!(documents.len(), 2);
+            for document in documents {
+                let source: Value = serde_json::from_str(&document.source).unwrap();
+                let found = json!([
+                    source["reason_code"],
+                    source["faults"][0]["code"],
+                    source["ended_faults"][0]["ending"]
+                ]);
+                assert_eq!(found, expected);
+            }
+        }
+    }
 }

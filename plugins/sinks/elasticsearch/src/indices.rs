@@ -20,14 +20,16 @@ const TEMPLATE_PRIORITY: u32 = 150;
 
 /// The mapped fields by type. Others are stored but not indexed, so that no document can change the mapping.
 const FIELDS: [(&str, &str); 5] = [
-    ("date", "timestamp health.last_check"),
-    ("text", "reason rejection health.message"),
+    ("date", "timestamp health.last_check faults.since ended_faults.since ended_faults.ended_at"),
+    ("text", "reason rejection health.message faults.text ended_faults.text"),
     (
         "keyword",
         "event_id metric_id infrastructure_id cluster_id user_id type action status previous_status \
          container_id container_name metadata.cluster_name metadata.version metadata.triggered_by health.status \
          event_type health_status previous_health_status suppressed_by bellwether_cluster incarnation \
-         resource.id resource.type resource.name resource.namespace resource.cluster resource.labels",
+         resource.id resource.type resource.name resource.namespace resource.cluster resource.labels \
+         reason_code faults.code faults.subject faults.severity \
+         ended_faults.code ended_faults.subject ended_faults.severity ended_faults.ending",
     ),
     (
         "long",

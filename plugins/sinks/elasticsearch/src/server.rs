@@ -108,8 +108,10 @@ impl Server {
             Ok((response.status(), body))
         };
         let (status, body) = exchange.await.map_err(|error: client::ProbeError| {
+            let attempt = error.attempt();
             let problem = format!("{request} failed: {}", error.into_detail());
-            self.unavailable(problem, "check the server and `url`; retrying automatically")
+            let remedy = "check the server and `url`; retrying automatically";
+            SinkError::of(attempt, self.location.clone(), problem, remedy)
         })?;
         Ok(Response { status, request, body })
     }

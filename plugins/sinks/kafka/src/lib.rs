@@ -104,9 +104,10 @@ impl EventSink for KafkaSink {
     }
 }
 
-fn sink_error(Error { kind, location, problem, remedy, .. }: Error) -> SinkError {
-    match kind {
-        ErrorKind::Misconfigured => SinkError::Misconfigured { location, problem, remedy },
-        _ => SinkError::Unavailable { location, problem, remedy },
+fn sink_error(Error { kind, location, problem, remedy, attempt }: Error) -> SinkError {
+    match (kind, attempt) {
+        (ErrorKind::Misconfigured, _) => SinkError::Misconfigured { location, problem, remedy },
+        (_, Some(attempt)) => SinkError::of(*attempt, location, problem, remedy),
+        (_, None) => SinkError::Unavailable { location, problem, remedy },
     }
 }

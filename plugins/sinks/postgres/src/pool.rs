@@ -100,7 +100,9 @@ impl Pool {
             return Ok(connection);
         }
         let connected = self.connector.connect(Budget::until(Instant::now() + LOGIN_TIMEOUT)).await;
-        connected.map_err(|error| self.unavailable(error.into_detail(), RETRYING))
+        connected.map_err(|error| {
+            SinkError::of(error.attempt(), self.location.clone(), error.into_detail(), RETRYING)
+        })
     }
 
     fn explain(&self, error: &Error) -> SinkError {

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use client::http::root_cause;
+use client::http::{attempt, root_cause};
 use kit::sink::SinkError;
 use reqwest::{Client, Method, Response, StatusCode, header::LOCATION};
 use serde::de::DeserializeOwned;
@@ -291,7 +291,14 @@ impl AdminClient<'_> {
             admin_request = admin_request.header("content-type", *kind).body(body.clone());
         }
         let sent = admin_request.send().await;
-        sent.map_err(|error| self.failed(requested.path, root_cause(&error)))
+        sent.map_err(|error| {
+            SinkError::of(
+                attempt(&error),
+                self.display_url(requested.path),
+                root_cause(&error),
+                REMEDY,
+            )
+        })
     }
 
     /// Returns the body of a successful response, or an error for any other status.

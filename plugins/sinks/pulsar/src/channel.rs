@@ -1,15 +1,12 @@
 //! Opens the transport to a broker: TCP, optionally with TLS.
 
-use std::{
-    io::{self, ErrorKind},
-    sync::Arc,
-    time::Duration,
-};
+use std::{io, sync::Arc, time::Duration};
 
+use client::{Phase, ProbeError, dns::system::lookup};
 use rustls::{ClientConfig, pki_types::ServerName};
 use tokio::{
     io::{AsyncRead, AsyncWrite},
-    net::{TcpStream, lookup_host},
+    net::TcpStream,
     time::timeout,
 };
 use tokio_rustls::{TlsConnector, client::TlsStream};
@@ -20,6 +17,8 @@ use super::address::Address;
 /// packets.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 const ADDRESS_TIMEOUT: Duration = Duration::from_secs(3);
+/// Ends before [`CONNECT_TIMEOUT`], which would hide that the resolver is at fault.
+const RESOLVE_TIMEOUT: Duration = Duration::from_secs(9);
 
 /// The remedy if [`dial`] fails.
 pub(super) const UNREACHABLE_REMEDY: &str =
@@ -44,36 +43,38 @@ impl Channel for TlsStream<TcpStream> {
     }
 }
 
-/// Connects to a broker. The error is a message for the user.
+/// Connects to a broker.
 pub(super) async fn dial(
     address: &Address,
     tls: Option<&Arc<ClientConfig>>,
-) -> Result<Box<dyn Channel>, String> {
+) -> Result<Box<dyn Channel>, ProbeError> {
     let open = async {
-        let stream = connect(address).await.map_err(|error| error.to_string())?;
-        stream.set_nodelay(true).map_err(|error| error.to_string())?;
+        let stream = connect(address).await?;
+        stream.set_nodelay(true).map_err(|error| ProbeError::failed(error.to_string()))?;
         match tls {
             None => Ok(Box::new(stream) as Box<dyn Channel>),
-            Some(config) => secure(address, stream, config).await,
+            Some(config) => secure(address, stream, config).await.map_err(ProbeError::failed),
         }
     };
-    timeout(CONNECT_TIMEOUT, open).await.unwrap_or_else(|_| Err("timed out connecting".to_owned()))
+    let late = |_| Err(ProbeError::timed_out(Phase::Connecting, &address.host));
+    timeout(CONNECT_TIMEOUT, open).await.unwrap_or_else(late)
 }
 
 /// Tries the host's addresses in order.
-async fn connect(address: &Address) -> io::Result<TcpStream> {
-    let mut failed = io::Error::new(ErrorKind::NotFound, "the host has no address");
-    let mut all = lookup_host((address.bare_host(), address.port)).await?.peekable();
+async fn connect(address: &Address) -> Result<TcpStream, ProbeError> {
+    let mut failed = None;
+    let all = lookup(address.bare_host(), address.port, RESOLVE_TIMEOUT).await?;
+    let mut all = all.into_iter().peekable();
     while let Some(found) = all.next() {
         let limit = if all.peek().is_some() { ADDRESS_TIMEOUT } else { CONNECT_TIMEOUT };
-        let silent =
-            || Err(io::Error::new(ErrorKind::TimedOut, format!("timed out connecting to {found}")));
-        match timeout(limit, TcpStream::connect(found)).await.unwrap_or_else(|_| silent()) {
-            Ok(stream) => return Ok(stream),
-            Err(error) => failed = error,
-        }
+        let error = match timeout(limit, TcpStream::connect(found)).await {
+            Ok(Ok(stream)) => return Ok(stream),
+            Ok(Err(error)) => ProbeError::io(&error, Phase::Connecting, found),
+            Err(_) => ProbeError::timed_out(Phase::Connecting, found),
+        };
+        failed = Some(ProbeError::last_of(failed, error));
     }
-    Err(failed)
+    Err(failed.unwrap_or_else(|| ProbeError::no_address("the host has no address")))
 }
 
 async fn secure(

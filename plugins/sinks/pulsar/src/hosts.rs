@@ -46,7 +46,10 @@ pub(super) async fn first_success<T>(
 }
 
 fn is_unreachable(error: &SinkError) -> bool {
-    matches!(error, SinkError::Unavailable { remedy: UNREACHABLE_REMEDY, .. })
+    matches!(
+        error,
+        SinkError::Unavailable { remedy: UNREACHABLE_REMEDY, .. } | SinkError::OwnSide { .. }
+    )
 }
 
 #[cfg(test)]

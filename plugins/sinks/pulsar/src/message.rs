@@ -22,7 +22,8 @@ const NON_ATTRIBUTE_PROPERTIES: [&str; 3] = ["content-type", EPOCH, FROM];
 const FROM: &str = "from";
 
 /// The schema of an event's data in Avro notation, which Pulsar also uses for JSON schemas. It omits `resource`,
-/// because a changed schema would stop publishing to existing topics that allow no schema updates.
+/// `reason_code` and the faults, because a changed schema, even one that only adds optional fields, would stop
+/// publishing to existing topics that allow no schema updates.
 pub(super) const SCHEMA: &str = r#"{"type":"record","name":"StatusUpdated","namespace":"io.bellwether","fields":[{"name":"event_id","type":"string"},{"name":"timestamp","type":"string"},{"name":"infrastructure_status","type":{"type":"record","name":"InfrastructureStatus","fields":[{"name":"resource_id","type":"string"},{"name":"resource_type","type":"string"},{"name":"health_status","type":"string"},{"name":"previous_status","type":["null","string"],"default":null},{"name":"reason","type":"string"},{"name":"metrics","type":{"type":"record","name":"Metrics","fields":[{"name":"cpu_usage_percent","type":["null","double"],"default":null},{"name":"memory_usage_percent","type":["null","double"],"default":null},{"name":"pod_count","type":"long"}]}}]}}]}"#;
 
 /// Converts a batch to one entry per message, its gap first.

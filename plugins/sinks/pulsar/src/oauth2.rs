@@ -9,7 +9,10 @@ use std::{
     time::{Duration, Instant},
 };
 
-use client::{file_threads::SINK_FILE_THREADS, http::root_cause};
+use client::{
+    file_threads::SINK_FILE_THREADS,
+    http::{attempt, root_cause},
+};
 use futures_util::future::{BoxFuture, FutureExt, Shared};
 use kit::sink::SinkError;
 use parking_lot::Mutex;
@@ -21,6 +24,8 @@ use super::{PulsarTls, address::redact, http};
 
 /// Maximum size of the key file, in bytes.
 const MAX_KEY_FILE_BYTES: u64 = 64 << 10;
+const REMEDY: &str = "check the issuer, the CAs in oauth2.ca_file and the credentials in oauth2.key_file; retrying \
+                      automatically";
 /// A token is refreshed when this fraction of its lifetime remains.
 const REFRESH_MARGIN: f64 = 0.1;
 /// A token younger than this stays cached even if a broker rejects it. If the broker's clock is behind the issuer's,
@@ -269,7 +274,14 @@ impl Issuer {
         &self,
         response: Result<reqwest::Response, reqwest::Error>,
     ) -> Result<T, SinkError> {
-        let response = response.map_err(|error| self.failed(root_cause(&error)))?;
+        let response = response.map_err(|error| {
+            SinkError::of(
+                attempt(&error),
+                self.settings.issuer_url.clone(),
+                root_cause(&error),
+                REMEDY,
+            )
+        })?;
         let status = response.status();
         let text = http::text(response, http::MAX_RESPONSE_BYTES)
             .await
@@ -287,12 +299,8 @@ impl Issuer {
     }
 
     fn failed(&self, problem: String) -> SinkError {
-        SinkError::Unavailable {
-            location: self.settings.issuer_url.clone(),
-            problem,
-            remedy: "check the issuer, the CAs in oauth2.ca_file and the credentials in oauth2.key_file; retrying \
-             automatically",
-        }
+        let location = self.settings.issuer_url.clone();
+        SinkError::Unavailable { location, problem, remedy: REMEDY }
     }
 }
 

@@ -121,10 +121,8 @@ impl<'a> BrokerConnection<'a> {
         through: Option<&str>,
     ) -> Result<Self, SinkError> {
         let channel = dial(&Address::parse(url)?, tls.as_ref()).await;
-        let channel = channel.map_err(|problem| SinkError::Unavailable {
-            location: url.to_owned(),
-            problem,
-            remedy: UNREACHABLE_REMEDY,
+        let channel = channel.map_err(|error| {
+            SinkError::of(error.attempt(), url.to_owned(), error.into_detail(), UNREACHABLE_REMEDY)
         })?;
         let framed = Framed::new(channel, BoundedCodec::default());
         let (location, last_received, pending_reply) =

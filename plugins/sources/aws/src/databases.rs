@@ -30,15 +30,17 @@ pub(crate) async fn list(session: &Session, caller: &Caller) -> Result<Listing, 
 fn status_health(status: &str) -> State {
     match status {
         "storage-full" => {
-            State::critical("DB instance storage is full; increase the allocated storage")
+            State::critical("state", "DB instance storage is full; increase the allocated storage")
         }
         "failed" | "restore-error" | "insufficient-capacity" => {
-            State::critical(format!("DB instance status is {status}"))
+            State::critical("state", format!("DB instance status is {status}"))
         }
         _ if status.starts_with("incompatible-") || status.starts_with("inaccessible-") => {
-            State::critical(format!("DB instance status is {status}"))
+            State::critical("state", format!("DB instance status is {status}"))
         }
-        "upgrade-failed" | "upgrade_failed" => State::warning("DB instance upgrade failed"),
+        "upgrade-failed" | "upgrade_failed" => {
+            State::warning("state", "DB instance upgrade failed")
+        }
         "maintenance" => State::maintenance("RDS is applying a maintenance update"),
         "upgrading" | "rebooting" => State::maintenance(format!("DB instance is {status}")),
         "available"
@@ -70,13 +72,13 @@ fn replication(info: &DbInstanceStatusInfo) -> State {
         _ if info.normal() == Some(true) => State::default(),
         "replicating" => State::default(),
         status @ ("error" | "terminated") => {
-            State::critical(format!("replication has failed ({status}){reason}"))
+            State::critical("replication", format!("replication has failed ({status}){reason}"))
         }
         status @ ("stopped"
         | "replication degraded"
         | "replication stop point set"
         | "replication stop point reached") => {
-            State::warning(format!("replica is falling behind ({status}){reason}"))
+            State::warning("replication", format!("replica is falling behind ({status}){reason}"))
         }
         other => State::unrecognized("replication", other),
     }
@@ -196,5 +198,14 @@ mod tests {
             .unwrap();
         assert_states(&listing.resources, rows.map(|(.., status, reason)| (status, reason)));
         assert_eq!(listing.resources[0].id.as_str(), "database:123456789012:eu-west-1:db0");
+    }
+
+    #[tokio::test]
+    async fn full_storage_and_failed_replication_are_two_faults() {
+        let item = "<DBInstance><DBInstanceIdentifier>db</DBInstanceIdentifier><DBInstanceStatus>storage-full</DBInstanceStatus>\
+            <StatusInfos><DBInstanceStatusInfo><Status>error</Status></DBInstanceStatusInfo></StatusInfos></DBInstance>";
+        let responses = [query("DescribeDBInstances", "DBInstances", item)];
+        let listing = listed("databases", &responses).await.unwrap();
+        assert_eq!(cloud::testing::fault_ids(&listing.resources[0]), ["state", "replication"]);
     }
 }

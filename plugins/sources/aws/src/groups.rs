@@ -78,11 +78,11 @@ fn size(group: &AutoScalingGroup, last: Option<&Activity>, now: WallTime) -> Sta
         format!("{serving} in service, below the group's minimum size of {min_size}"),
     );
     match () {
-        () if !is_scaling(pending, last, now) => State::critical(below),
+        () if !is_scaling(pending, last, now) => State::critical("size", below),
         () if serving > 0 && serving.saturating_add(pending) >= min_size => {
             State::healthy(format!("{serving} of {desired} in service, {pending} launching"))
         }
-        () => State::warning(format!("{below}; instances are being launched or replaced")),
+        () => State::warning("size", format!("{below}; instances are being launched or replaced")),
     }
 }
 
@@ -100,10 +100,13 @@ fn is_scaling(pending: i32, last: Option<&Activity>, now: WallTime) -> bool {
 
 fn activity(activity: &Activity) -> State {
     if activity.status_code().is_some_and(|code| code.as_str() == "Failed") {
-        return State::warning(format!(
-            "scaling activity failed: {}",
-            activity.status_message().unwrap_or("no reason given")
-        ));
+        return State::warning(
+            "scaling",
+            format!(
+                "scaling activity failed: {}",
+                activity.status_message().unwrap_or("no reason given")
+            ),
+        );
     }
     State::default()
 }

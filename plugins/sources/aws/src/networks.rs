@@ -32,7 +32,7 @@ pub(crate) async fn subnets(session: &Session, caller: &Caller) -> Result<Listin
         let state = match subnet.state().map_or("", |state| state.as_str()) {
             phase @ ("available" | "pending") => State::healthy(phase),
             phase @ ("unavailable" | "failed" | "failed-insufficient-capacity") => {
-                State::critical(format!("subnet state is {phase}"))
+                State::critical("state", format!("subnet state is {phase}"))
             }
             other => State::unrecognized("state", other),
         };
@@ -54,10 +54,13 @@ pub(crate) async fn nats(session: &Session, caller: &Caller) -> Result<Listing, 
         let state = match phase {
             "deleted" => continue,
             "available" | "pending" | "deleting" => State::healthy(phase),
-            "failed" => State::critical(format!(
-                "NAT gateway has failed: {}",
-                gateway.failure_message().unwrap_or("no reason given")
-            )),
+            "failed" => State::critical(
+                "state",
+                format!(
+                    "NAT gateway has failed: {}",
+                    gateway.failure_message().unwrap_or("no reason given")
+                ),
+            ),
             other => State::unrecognized("state", other),
         };
         let id = required(gateway.nat_gateway_id())?;

@@ -51,6 +51,7 @@ fn phase(volume: &Volume) -> &str {
 fn volume_health(volume: &Volume, status: Option<&VolumeStatusItem>) -> Option<State> {
     Some(match phase(volume) {
         "error" => State::critical(
+            "state",
             "the volume's underlying hardware has failed; restore it from a snapshot",
         ),
         "in-use" => State::healthy("in use").and(check(status?)),
@@ -71,12 +72,14 @@ fn check(status: &VolumeStatusItem) -> State {
     let odd = odd.map(|(name, status)| format!(": {name} is {status}")).next().unwrap_or_default();
     match info.and_then(|info| info.status()).map_or("", |status| status.as_str()) {
         "ok" => State::default(),
-        "impaired" => State::critical(format!("volume is impaired{odd}")),
+        "impaired" => State::critical("state", format!("volume is impaired{odd}")),
         // Reduced performance is expected while a volume is initialized from a snapshot.
         "warning" if details.contains(&("initialization-state", "initializing")) => {
             State::default()
         }
-        "warning" => State::warning(format!("volume performance is below expectations{odd}")),
+        "warning" => {
+            State::warning("state", format!("volume performance is below expectations{odd}"))
+        }
         "insufficient-data" => State::unknown("insufficient data for the volume status check"),
         other => State::unrecognized("status", other),
     }

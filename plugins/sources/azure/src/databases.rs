@@ -82,10 +82,10 @@ fn state_health(state: &str) -> State {
         "UpgradingMajorVersion" | "OfflineChangingDwPerformanceTiers" => {
             State::maintenance("database is being upgraded")
         }
-        "Recovering" => State::warning("database is recovering"),
+        "Recovering" => State::warning("state", "database is recovering"),
         "Offline" | "OfflineSecondary" | "Suspect" | "EmergencyMode" | "RecoveryPending"
         | "Inaccessible" | "Disabled" | "Shutdown" => {
-            State::critical(format!("database status is {state}"))
+            State::critical("state", format!("database status is {state}"))
         }
         other => State::unrecognized("state", other),
     }

@@ -122,11 +122,11 @@ fn nat_health(gateway: &Value) -> State {
         ["publicIpAddresses", "publicIpPrefixes", "publicIpAddressesV6", "publicIpPrefixesV6"];
     match text(&gateway["provisioningState"]) {
         "Succeeded" if has("subnets") && !address_keys.into_iter().any(has) => {
-            State::critical("NAT gateway has no public address")
+            State::critical("state", "NAT gateway has no public address")
         }
         "Succeeded" => State::healthy("available"),
         phase @ ("Creating" | "Updating" | "Deleting") => State::healthy(phase.to_lowercase()),
-        "Failed" => State::warning("the last change of the NAT gateway failed"),
+        "Failed" => State::warning("state", "the last change of the NAT gateway failed"),
         other => State::unrecognized("state", other),
     }
 }
@@ -171,7 +171,7 @@ fn set_status(vpn: &mut CloudResource, connection: &Value) {
     vpn.state = Ok(match text(&connection["connectionStatus"]) {
         "Connected" => State::healthy("connected"),
         // A connection that is down alternates between these two.
-        "NotConnected" | "Connecting" => State::critical("VPN is not connected"),
+        "NotConnected" | "Connecting" => State::critical("connection", "VPN is not connected"),
         "Unknown" => State::unknown("Azure does not know the status of the connection"),
         other => State::unrecognized("status", other),
     });

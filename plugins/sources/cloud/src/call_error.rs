@@ -2,6 +2,7 @@
 
 use std::{error::Error, fmt, time::Duration};
 
+use client::error::with_blame;
 use model::{
     attempt::{Attempt, Cause, Phase},
     outcome::sanitize,
@@ -72,11 +73,12 @@ impl CallError {
     pub fn from_error(error_class: ErrorClass, what: &str, error: &(dyn Error + 'static)) -> Self {
         let words =
             client::http::root_cause(error).split_whitespace().collect::<Vec<_>>().join(" ");
-        let attempt = match client::error::cause::<Self>(error) {
-            Some(wrapped) => wrapped.attempt,
-            None => client::error::cause(error).map(client::http::attempt),
-        };
-        Self { attempt, ..Self::new(error_class, format!("{what}: {words:.MAX_QUOTED_CHARS$}")) }
+        let text = format!("{what}: {words:.MAX_QUOTED_CHARS$}");
+        if let Some(wrapped) = client::error::cause::<Self>(error) {
+            return Self { attempt: wrapped.attempt, ..Self::new(error_class, text) };
+        }
+        let attempt = client::error::cause(error).map(client::http::attempt);
+        Self { attempt, ..Self::new(error_class, with_blame(text, attempt)) }
     }
 
     /// Creates an error for an invalid response.

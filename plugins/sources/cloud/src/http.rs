@@ -8,6 +8,7 @@ use std::time::Duration;
 use client::{
     http::{Builder, ErrorKind, Proxy, read_body},
     retry::parse_retry_after,
+    tls::TlsOptions,
 };
 use model::Millis;
 use reqwest::{Client, Method, Request, RequestBuilder, Url, header::HeaderMap};
@@ -47,7 +48,7 @@ impl Http {
     ///
     /// # Errors
     ///
-    /// Fails if the system has no CA certificates.
+    /// Fails if TLS cannot be set up.
     pub fn new(timeout: Duration) -> Result<Self, String> {
         let build = |proxy| {
             let builder = Builder {
@@ -57,7 +58,7 @@ impl Http {
                 max_idle_per_host: 4,
                 ..Builder::default()
             };
-            builder.build().map_err(|error| {
+            builder.with_tls(&TlsOptions::default())?.build().map_err(|error| {
                 CallError::from_error(
                     ErrorClass::Permanent,
                     "cannot create the HTTP client",

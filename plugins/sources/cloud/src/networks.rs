@@ -38,7 +38,7 @@ impl CloudResource {
             return;
         }
         if up == 0 {
-            self.add_state(State::critical("all tunnels are down"));
+            self.add_state(State::critical("connection", "all tunnels are down"));
         }
         self.metrics = Metrics::default()
             .with("tunnels_up", up as f64)

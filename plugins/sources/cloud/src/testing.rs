@@ -171,6 +171,20 @@ pub async fn assert_verdicts(
     }
 }
 
+/// Returns the identities of a resource's WARNING and CRITICAL faults, as `code` or `code/subject`. A rule without a
+/// result has a `?` appended.
+#[must_use]
+pub fn fault_ids(resource: &CloudResource) -> Vec<String> {
+    let faults = resource.state.iter().flat_map(|state| state.to_observation().faults);
+    let ids = faults.filter_map(|fault| match fault.id() {
+        (code, _) if fault.is_unmeasured() => Some(format!("{code}?")),
+        _ if fault.severity().is_none() => None,
+        (code, Some(subject)) => Some(format!("{code}/{subject}")),
+        (code, None) => Some(code.to_owned()),
+    });
+    ids.collect()
+}
+
 /// Asserts the health status and part of the reason of each resource. A resource whose health could not be fetched is
 /// UNKNOWN.
 #[track_caller]

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 
 use model::{
     HealthStatus, Millis, WallTime,
+    facts::RunState,
     observation::{Fault, SourceObservation},
 };
 
@@ -67,6 +68,26 @@ pub(crate) struct Rules<'a> {
 
 impl Rules<'_> {
     pub(crate) fn evaluate(&self) -> SourceObservation {
+        let mut observation = self.observe();
+        observation.metrics.facts_mut().run_state = self.run_state();
+        observation
+    }
+
+    fn run_state(&self) -> Option<RunState> {
+        match self.status() {
+            Status::Unknown => None,
+            Status::Running => Some(RunState::Running),
+            Status::Exited if self.awaits_restart() => Some(RunState::NotReady),
+            Status::Restarting | Status::Paused => Some(RunState::NotReady),
+            Status::Created
+            | Status::Stopping
+            | Status::Exited
+            | Status::Removing
+            | Status::Dead => Some(RunState::Stopped),
+        }
+    }
+
+    fn observe(&self) -> SourceObservation {
         let container = self.container;
         let mut observation = match (self.status(), &container.error) {
             (_, Some(error)) if container.removed_at.is_none() => {

@@ -14,6 +14,7 @@ use kit::{
 use model::{
     Labels, ResourceId, ResourceSpec, ResourceType,
     change::Runtime,
+    facts::RunState,
     observation::{Fault, SourceObservation},
     outcome::sanitize,
     redact,
@@ -105,7 +106,8 @@ pub(crate) fn required(settings: &Settings, name: &str) -> (ResourceId, Resource
     absent(spec, warning("required", "it is required, but no monitored container has this name"))
 }
 
-fn absent(spec: ResourceSpec, sighting: SourceObservation) -> (ResourceId, ResourceLookup) {
+fn absent(spec: ResourceSpec, mut sighting: SourceObservation) -> (ResourceId, ResourceLookup) {
+    sighting.metrics.facts_mut().run_state = Some(RunState::Stopped);
     let found = DiscoveredResource {
         spec,
         sighting,

@@ -69,13 +69,14 @@ async fn targets(
 
 fn service_health(service: &Value, targets: &[Value]) -> State {
     let count = |state: &str| targets.iter().filter(|target| health_state(target) == state).count();
+    let name = text(&service["name"]);
     match targets.len() {
-        _ if items(&service["backends"]).is_empty() => State::of_empty_pool(text(&service["name"])),
+        _ if items(&service["backends"]).is_empty() => State::of_empty_pool(name, name),
         _ if !is_checked(service) => State::healthy("no health checks are configured"),
         0 => State::unknown("Google Cloud reports no health for any backend"),
-        all if count("DRAINING") == all => State::of_empty_pool(text(&service["name"])),
+        all if count("DRAINING") == all => State::of_empty_pool(name, name),
         all => State::healthy(format!("{} of {all} targets are healthy", count("HEALTHY")))
-            .and(State::of_pool(text(&service["name"]), count("HEALTHY"), count("UNHEALTHY"))),
+            .and(State::of_pool(name, count("HEALTHY"), count("UNHEALTHY"))),
     }
 }
 
@@ -98,7 +99,9 @@ fn target_health(service: &Value, health: &str) -> State {
     match health {
         "UNHEALTHY" if is_local_service(service) => State::of_node_without_pods(),
         "HEALTHY" | "DRAINING" => State::healthy(health.to_lowercase()),
-        "UNHEALTHY" => State::critical("backend fails the load balancer's health checks"),
+        "UNHEALTHY" => {
+            State::critical("health_check", "backend fails the load balancer's health checks")
+        }
         other => State::unrecognized("health", other),
     }
 }

@@ -58,17 +58,25 @@ fn database_health(database: &Value) -> State {
         "MAINTENANCE" | "ONLINE_MAINTENANCE" => {
             return State::maintenance("Cloud SQL maintenance in progress");
         }
-        "FAILED" | "REPAIRING" => State::critical("Cloud SQL instance has failed"),
-        "SUSPENDED" => State::critical(format!(
-            "Cloud SQL instance is suspended: {}",
-            items(&database["suspensionReason"]).first().map_or("no reason given", text)
-        )),
+        "FAILED" | "REPAIRING" => State::critical("state", "Cloud SQL instance has failed"),
+        "SUSPENDED" => State::critical(
+            "state",
+            format!(
+                "Cloud SQL instance is suspended: {}",
+                items(&database["suspensionReason"]).first().map_or("no reason given", text)
+            ),
+        ),
         other => State::unrecognized("state", other),
     };
     let scheduled = database["scheduledMaintenance"]["startTime"].as_str();
     life.and(
         scheduled
-            .map(|at| State::warning(format!("maintenance is scheduled for {at}")))
+            .map(|at| {
+                State::warning(
+                    "scheduled_maintenance",
+                    format!("maintenance is scheduled for {at}"),
+                )
+            })
             .unwrap_or_default(),
     )
 }

@@ -32,8 +32,8 @@ fn disk_health(status: &str, is_attached: bool) -> State {
     match status {
         "READY" => State::healthy(if is_attached { "in use" } else { "not attached" }),
         "CREATING" | "RESTORING" | "DELETING" => State::healthy(status.to_lowercase()),
-        "FAILED" => State::critical("disk creation failed"),
-        "UNAVAILABLE" => State::critical("disk is unavailable"),
+        "FAILED" => State::critical("state", "disk creation failed"),
+        "UNAVAILABLE" => State::critical("state", "disk is unavailable"),
         other => State::unrecognized("status", other),
     }
 }

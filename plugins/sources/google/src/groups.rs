@@ -57,10 +57,10 @@ fn group_health(group: &Value, errors: &[Value], now: WallTime) -> State {
         .filter_map(|error| Some((time(&error["timestamp"])?, error)))
         .max_by_key(|(at, _)| *at);
     if let Some((_, error)) = newest.filter(|(at, _)| now.since(*at) < RECENT_ERROR_WINDOW) {
-        return State::warning(format!(
-            "instance group cannot scale: {}",
-            text(&error["error"]["message"])
-        ));
+        return State::warning(
+            "scaling",
+            format!("instance group cannot scale: {}", text(&error["error"]["message"])),
+        );
     }
     let count = |value: &Value| value.as_u64().unwrap_or_default();
     State::healthy(format!(

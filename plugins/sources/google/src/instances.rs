@@ -68,15 +68,16 @@ fn upcoming(instance: &Value) -> &Value {
 fn instance_health(instance: &Value, ending: &str) -> State {
     let life = match (text(&instance["status"]), ending) {
         (_, "compute.instances.hostError") if is_stopped(instance) => {
-            State::critical("stopped by a host error")
+            State::critical("state", "stopped by a host error")
         }
         (_, "compute.instances.preempted") if is_stopped(instance) => {
-            State::warning("stopped: Spot VM preempted by Compute Engine")
+            State::warning("spot", "stopped: Spot VM preempted by Compute Engine")
         }
         ("TERMINATED" | "STOPPED", _) => State::healthy("stopped"),
-        ("REPAIRING", _) => {
-            State::critical("the host has failed; Compute Engine is repairing the instance")
-        }
+        ("REPAIRING", _) => State::critical(
+            "state",
+            "the host has failed; Compute Engine is repairing the instance",
+        ),
         (
             status @ ("RUNNING" | "PENDING" | "PROVISIONING" | "STAGING" | "PENDING_STOP"
             | "STOPPING" | "DEPROVISIONING" | "SUSPENDING" | "SUSPENDED"),
@@ -89,7 +90,10 @@ fn instance_health(instance: &Value, ending: &str) -> State {
         .unwrap_or_default();
     match text(&upcoming(instance)["maintenanceStatus"]) {
         "" => life,
-        "PENDING" => life.and(State::warning(format!("host maintenance is scheduled{begins}"))),
+        "PENDING" => life.and(State::warning(
+            "scheduled_maintenance",
+            format!("host maintenance is scheduled{begins}"),
+        )),
         // The instance may be stopped or repaired during announced maintenance.
         "ONGOING" => State::maintenance("host maintenance in progress"),
         other => life.and(State::unrecognized("maintenance", other)),

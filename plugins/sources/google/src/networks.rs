@@ -64,9 +64,10 @@ fn nat_health(router_status: &Value, name: &str) -> State {
         return State::unrecognized("the gateway's status", "");
     };
     match number(&status["minExtraNatIpsNeeded"]).filter(|needed| *needed > 0.0) {
-        Some(needed) => State::critical(format!(
-            "some instances have no NAT ports; further addresses needed: {needed}"
-        )),
+        Some(needed) => State::critical(
+            "addresses",
+            format!("some instances have no NAT ports; further addresses needed: {needed}"),
+        ),
         None => State::healthy("available"),
     }
 }
@@ -80,7 +81,7 @@ pub(crate) async fn vpns(google: &Google, caller: &Caller) -> Result<Listing, Ca
             "ESTABLISHED" | "PROVISIONING" | "ALLOCATING_RESOURCES" | "DEPROVISIONING" => {
                 State::healthy(status.to_lowercase())
             }
-            "WAITING_FOR_FULL_CONFIG" | "STOPPED" => State::warning(problem),
+            "WAITING_FOR_FULL_CONFIG" | "STOPPED" => State::warning("connection", problem),
             // A tunnel that is down returns to the first handshake with each retry.
             "FIRST_HANDSHAKE"
             | "NO_INCOMING_PACKETS"
@@ -90,7 +91,7 @@ pub(crate) async fn vpns(google: &Google, caller: &Caller) -> Result<Listing, Ca
             | "PEER_IDENTITY_MISMATCH"
             | "TS_NARROWING_NOT_ALLOWED"
             | "REJECTED"
-            | "FAILED" => State::critical(problem),
+            | "FAILED" => State::critical("connection", problem),
             other => State::unrecognized("status", other),
         };
         let mut resource = compute::to_resource(Kind::Vpn, &caller.account, &tunnel, Ok(state))?;

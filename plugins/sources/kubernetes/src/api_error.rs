@@ -2,8 +2,9 @@
 
 use std::{error::Error, io};
 
-use client::error::{cause, chain};
+use client::error::{attempt_of, cause, chain, own_fault};
 use kube::core::Status;
+use model::attempt::{Attempt, Cause, Phase};
 use rustls::{CertificateError, Error as TlsError};
 
 use crate::{ApiResource, access::ProxyError};
@@ -48,21 +49,32 @@ impl ApiError {
         if let Some(tls) = cause::<TlsError>(error) {
             return from_tls(tls, server);
         }
-        let last = root_cause(error).to_string();
-        if chain_has_prefix(error, "dns error") {
-            return Self::Local(format!("cannot resolve the host of {server}: {last}"));
+        let last = root_cause(error);
+        let attempt = attempt_of(error, Phase::Connecting, server);
+        if let Some(remedy) = attempt.and_then(own_fault) {
+            return Self::Local(format!("cannot connect to {server}: {last}; {remedy}"));
         }
-        use io::ErrorKind as E;
         let kinds = chain(error).filter_map(|error| error.downcast_ref().map(io::Error::kind));
-        match kinds.last() {
-            Some(E::ConnectionRefused) => Self::Remote(format!(
+        match (attempt.map(|attempt| attempt.cause), kinds.last()) {
+            // The configuration names a server that does not exist.
+            (Some(Cause::NoAddress), _) => {
+                Self::Local(format!("cannot resolve the host of {server}: {last}"))
+            }
+            (Some(Cause::Refused), _) => Self::Remote(format!(
                 "connection refused by {server}: no API server is listening there"
             )),
-            Some(E::TimedOut) => Self::Remote(format!("{server} is not responding")),
-            Some(E::NetworkUnreachable | E::NetworkDown) => {
-                Self::Local(format!("this node has no route to {server}"))
+            (_, Some(io::ErrorKind::TimedOut)) => {
+                Self::Remote(format!("{server} is not responding"))
             }
             _ => Self::Remote(format!("the connection to {server} failed: {last}")),
+        }
+    }
+
+    /// Classifies a request to `server` that has timed out.
+    pub(crate) fn from_timeout(attempt: Attempt, server: &str) -> Self {
+        match own_fault(attempt) {
+            Some(remedy) => Self::Local(format!("cannot connect to {server}; {remedy}")),
+            None => Self::Remote(format!("{server} is not responding")),
         }
     }
 
@@ -138,10 +150,6 @@ pub(crate) fn role(
         None => "a ClusterRole".to_owned(),
     };
     format!("{role} with apiGroups [{group:?}], resources [{resource}], verbs [{verbs}]")
-}
-
-fn chain_has_prefix(error: &(dyn Error + 'static), text: &str) -> bool {
-    chain(error).any(|error| error.to_string().starts_with(text))
 }
 
 /// Returns the root cause.

@@ -2,6 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use client::dns::system;
 use futures_util::Stream;
 use hyper::{
     Request,
@@ -10,10 +11,7 @@ use hyper::{
 use kube::{Client, client::Body, core::WatchEvent};
 use model::WallTime;
 use serde_json::{Value, json};
-use tokio::{
-    sync::watch::Receiver,
-    time::{Instant, timeout},
-};
+use tokio::{sync::watch::Receiver, time::Instant};
 
 use crate::{
     access::{RetryUntil, Transport},
@@ -118,8 +116,10 @@ impl Session {
         time_limit: Duration,
         response: impl Future<Output = kube::Result<T>>,
     ) -> Result<T, ApiError> {
-        let silent = |_| ApiError::Remote(format!("{} is not responding", self.server));
-        timeout(time_limit, response).await.map_err(silent)?.map_err(|error| self.classify(&error))
+        let address = self.address.as_deref().and_then(|address| address.rsplit_once(':'));
+        let response = system::timeout(address.map(|(host, _)| host), time_limit, response).await;
+        let response = response.map_err(|attempt| ApiError::from_timeout(attempt, &self.server))?;
+        response.map_err(|error| self.classify(&error))
     }
 
     /// Classifies an error of the kube client.

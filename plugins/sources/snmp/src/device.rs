@@ -58,7 +58,7 @@ pub(crate) struct Device {
     /// The spec that an earlier run left.
     pub(crate) stored: Option<Arc<ResourceSpec>>,
     /// The faults that an earlier run left, until the poller takes them.
-    pub(crate) stored_faults: Vec<Box<str>>,
+    pub(crate) stored_faults: Vec<Fault>,
     pub(crate) ports: HashMap<ResourceId, PortState>,
     pub(crate) port_memory: Memory,
     /// The error of the last walk of the ports, and the number of failures in a row.

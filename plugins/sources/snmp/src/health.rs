@@ -18,6 +18,7 @@ mod tests;
 
 use std::{sync::Arc, time::Duration};
 
+use model::observation::Fault;
 use tokio::time::Instant;
 use tracing::debug;
 
@@ -72,10 +73,14 @@ impl Health {
     }
 
     /// Takes over a fault that an earlier run reported, so that a neighbour or part that vanished then is still missed.
-    pub(crate) fn inherit(&mut self, fault_name: &str, now: Instant) {
-        self.peers.inherit(fault_name, now);
-        self.parts.set_working(fault_name, now);
-        self.presence.inherit(fault_name, now);
+    pub(crate) fn inherit(&mut self, fault: &Fault, now: Instant) {
+        self.peers.inherit(&fault.name, now);
+        self.parts.set_working(&fault.name, now);
+        self.presence.inherit(&fault.name, now);
+        // Those two report their faults again for as long as the neighbour or part is absent.
+        if !self.peers.is_own(&fault.name) && !Presence::is_own(&fault.name) {
+            self.continuity.inherit(fault, now);
+        }
     }
 
     /// Reads the device. Usually that is one walk and one GET. [`Self::findings`] is valid after an error too.
@@ -122,6 +127,7 @@ impl Health {
             Some(_) => findings.ignore_memory(),
             None => {}
         }
+        self.continuity.adopt(&findings, &self.readings, now);
         self.presence.update(std::mem::take(&mut findings.listed), now);
         self.continuity.apply(&mut findings, &self.presence);
         findings.faults.extend(self.presence.faults());

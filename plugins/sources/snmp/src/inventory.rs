@@ -9,7 +9,7 @@ use std::{
 };
 
 use kit::source::ResourceLookup;
-use model::{Resource, ResourceId, ResourceType, observation::Fault};
+use model::{Millis, Resource, ResourceId, ResourceType, Severity, observation::Fault};
 use tokio::time::Instant;
 
 use crate::{
@@ -111,9 +111,7 @@ impl Inventory {
             device.port_memory.inherit(&row.spec, row.state.health.fault_names());
             self.owners.insert(row.id().clone(), target);
         } else if device.stored.replace(spec).is_none() {
-            let not_monitored = Fault::not_monitored("").name;
-            let names = row.state.health.fault_names().map(Box::from);
-            device.stored_faults = names.filter(|name| *name != not_monitored).collect();
+            device.stored_faults = stored_faults(row);
             // A poll that did not know these faults may have missed some of them.
             if !device.stored_faults.is_empty() && device.contact == Contact::Responding {
                 device.wake.notify_one();
@@ -182,7 +180,13 @@ impl Inventory {
 
     /// Prepares for a run. The results of an earlier one are stale, and its listener may have missed notifications.
     pub(crate) fn begin_run(&mut self) {
-        self.devices.values_mut().for_each(|device| device.contact = Contact::Pending);
+        for device in self.devices.values_mut() {
+            device.contact = Contact::Pending;
+            // The pollers start again, without their memory.
+            if device.stored_faults.is_empty() {
+                device.stored_faults.clone_from(&device.findings.faults);
+            }
+        }
         self.changed.extend(self.owners.keys().cloned());
     }
 
@@ -190,5 +194,51 @@ impl Inventory {
         let owner = self.owners.get(id).and_then(|target| self.devices.get_key_value(target));
         let Some((target, device)) = owner else { return ResourceLookup::Gone };
         View { settings, target, device, topology: &self.topology }.lookup(id)
+    }
+}
+
+/// Returns the pending and the open faults of a device.
+fn stored_faults(row: &Resource) -> Vec<Fault> {
+    let health = &row.state.health;
+    let is_over =
+        |fault: &Fault| fault.is_unmeasured() && !health.is_open(&fault.name, fault.subject());
+    let reported = health.reported_faults();
+    let mut faults: Vec<Fault> =
+        reported.filter(|fault| !fault.is_not_monitored() && !is_over(fault)).cloned().collect();
+    // The observation of a device that cannot be read has none of its open faults.
+    for open in row.faults().into_iter().filter(|open| !open.is_measured) {
+        if faults.iter().any(|fault| fault.id() == open.id()) {
+            continue;
+        }
+        let mut fault = Fault::new(&open.code, open.text);
+        if let Some(subject) = open.subject {
+            fault = fault.about(subject);
+        }
+        faults.push(match open.severity {
+            Severity::Warning => fault.warning(Millis(0)),
+            Severity::Critical => fault.critical(Millis(0)),
+        });
+    }
+    faults
+}
+
+#[cfg(test)]
+mod tests {
+    use model::{ResourceSpec, ShardTime, WallTime, health::Input, observation::SourceObservation};
+
+    use super::*;
+
+    #[test]
+    fn the_faults_from_before_an_outage_of_the_device_are_inherited() {
+        let id = "network_device:nas".parse().unwrap();
+        let spec = ResourceSpec::fed(id, ResourceType::NetworkDevice, "nas", "all");
+        let mut row = Resource::detached(Arc::new(spec));
+        let full = Fault::new("disk:2", "full").about("disk /srv").critical(Millis(0));
+        let down = Fault::new(Fault::DOWN, "down").critical(Millis(0));
+        for fault in [full.clone(), down.clone()] {
+            let input = Input::Seen(SourceObservation::default().with(fault));
+            row.observe(ShardTime(0), WallTime(0), &input);
+        }
+        assert_eq!(stored_faults(&row), [down, full]);
     }
 }

@@ -15,7 +15,7 @@ use kit::{
     Probe, ProbeResult, conclude,
     source::{Confirmation, Feed, FeedState, Listener, REACHED_ELSEWHERE, ResourceLookup, Source},
 };
-use model::{Metrics, Miss, Outcome, Resource, ResourceId};
+use model::{Metrics, Miss, Outcome, Resource, ResourceId, observation::Fault};
 use parking_lot::Mutex;
 use tokio::{
     sync::Notify,
@@ -66,7 +66,7 @@ impl Engine {
         }
     }
 
-    pub(crate) fn take_stored_faults(&self, target: &str) -> Vec<Box<str>> {
+    pub(crate) fn take_stored_faults(&self, target: &str) -> Vec<Fault> {
         let mut state = self.state.lock();
         let device = state.inventory.devices.get_mut(target);
         device.map(|device| std::mem::take(&mut device.stored_faults)).unwrap_or_default()

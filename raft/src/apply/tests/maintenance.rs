@@ -5,7 +5,7 @@ use model::{WallTime, maintenance::Maintenance};
 use super::*;
 use crate::{
     apply::maintenance::MAX_WINDOWS,
-    command::{KvChange, KvFence},
+    command::{Dismissal, KvChange, KvFence},
 };
 
 fn window(name: &str, ends_at: i64) -> Maintenance {
@@ -139,6 +139,25 @@ fn a_pause_neither_lowers_coverage_nor_ends_as_unknown() {
     log.at(due.0).result("a", Outcome::passed());
     let statuses: Vec<_> = log.events().iter().skip(2).map(|event| event.status).collect();
     assert_eq!(statuses, [HealthStatus::Maintenance, HealthStatus::Healthy]);
+}
+
+#[test]
+fn the_fault_of_a_paused_check_is_not_measured_and_can_be_dismissed() {
+    let mut log = Harness::bootstrapped();
+    log.apply(Command::RaiseRules(model::health::RULES));
+    log.declare("a");
+    log.redeclare("a", |spec| spec.policy.failures = 1);
+    let due = log.resource("a").state.ledger.epoch().due(0);
+    log.at(due.0).result("a", Outcome::critical("refused"));
+    assert!(log.resource("a").faults()[0].is_measured);
+    adopt(&mut log, "paused:a", 1, (&["a"], 0));
+    assert!(!log.resource("a").faults()[0].is_measured);
+
+    let dismissal =
+        Dismissal { resource: "a".parse().unwrap(), code: "check".to_owned(), subject: None };
+    assert_eq!(log.apply(Command::DismissFault(Box::new(dismissal))), Reply::Done);
+    assert!(log.resource("a").faults().is_empty());
+    assert_eq!(log.status("a"), HealthStatus::Maintenance);
 }
 
 #[test]

@@ -78,7 +78,7 @@ fn semantics_5_a_resource_that_does_not_recover_with_its_parent_gets_one_event()
         (events[0].status, events[0].suppressed_by.as_ref()),
         (HealthStatus::Critical, None)
     );
-    assert_eq!(events[0].reason, "did not recover with what it depends on: refused");
+    assert_eq!(events[0].reason, "no longer explained by another resource: refused");
     assert!(log.state.suppressed.is_empty());
 }
 

@@ -2,19 +2,44 @@
 
 use std::{collections::BTreeSet, fmt};
 
-use model::NodeId;
+use model::{
+    NodeId, ShardId,
+    moves::{Move, MoveState},
+};
 
-use super::{Action, Blocked, Plan, Step};
+use super::{Action, Plan, Step};
 use crate::base::name::GroupName;
+
+impl Plan {
+    /// Returns the steps and the blocked changes by group, followed by the count of queued groups.
+    #[must_use]
+    pub fn moves(&self) -> Vec<Move> {
+        let steps = self.steps.iter().map(|step| Move {
+            shard: shard_of(step.group),
+            state: MoveState::Moving,
+            description: format!("{}: {}", step.action, step.reason),
+        });
+        let blocked = self.blocked.iter().map(|blocked| Move {
+            shard: shard_of(blocked.group),
+            state: if blocked.is_catching_up { MoveState::CatchingUp } else { MoveState::Blocked },
+            description: blocked.reason.clone(),
+        });
+        let mut moves: Vec<_> = steps.chain(blocked).collect();
+        moves.sort_by_key(|one| one.shard);
+        let queued = |description| Move { shard: None, state: MoveState::Queued, description };
+        moves.extend(waiting(self.waiting).map(queued));
+        moves
+    }
+}
+
+/// Returns the shard of a group, or `None` for `meta`.
+fn shard_of(group: u64) -> Option<ShardId> {
+    u32::try_from(group.checked_sub(1)?).ok().map(ShardId)
+}
 
 impl fmt::Display for Plan {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let steps = self.steps.iter().map(|step| (step.group, step.to_string()));
-        let blocked = self.blocked.iter().map(|blocked| (blocked.group, blocked.to_string()));
-        let mut lines: Vec<_> = steps.chain(blocked).collect();
-        lines.sort();
-        let mut lines: Vec<_> = lines.into_iter().map(|(_, line)| line).collect();
-        lines.extend(waiting(self.waiting));
+        let mut lines: Vec<_> = self.moves().iter().map(ToString::to_string).collect();
         if lines.is_empty() {
             lines.push("nothing to move".to_owned());
         }
@@ -33,12 +58,6 @@ fn waiting(groups: usize) -> Option<String> {
 impl fmt::Display for Step {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: {}: {}", GroupName(self.group), self.action, self.reason)
-    }
-}
-
-impl fmt::Display for Blocked {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: blocked: {}", GroupName(self.group), self.reason)
     }
 }
 

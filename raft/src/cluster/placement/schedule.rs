@@ -48,7 +48,7 @@ fn free(cluster: &Cluster<'_>, targets: &BTreeMap<u64, Target>) -> usize {
 fn starts(group_move: &GroupMove<'_>) -> bool {
     let moves = match group_move.next() {
         Next::Do(action, _) => catches_up(&action),
-        Next::Nothing | Next::Blocked(_) | Next::HandOver { .. } => false,
+        Next::Nothing | Next::Blocked(_) | Next::CatchingUp(_) | Next::HandOver { .. } => false,
     };
     moves && !group_move.is_moving()
 }
@@ -83,13 +83,16 @@ impl<'a> Schedule<'a> {
 
     fn take(&mut self, group_move: &GroupMove<'_>) {
         let next = group_move.next();
-        if group_move.is_at_target() && matches!(next, Next::Nothing | Next::Blocked(_)) {
+        let is_catching_up = matches!(next, Next::CatchingUp(_));
+        let is_idle = is_catching_up || matches!(next, Next::Nothing | Next::Blocked(_));
+        if group_move.is_at_target() && is_idle {
             self.seat(group_move);
         }
         match next {
             Next::Nothing => {}
-            Next::Blocked(reason) => {
-                self.plan.blocked.push(Blocked { group: group_move.number, reason });
+            Next::Blocked(reason) | Next::CatchingUp(reason) => {
+                let group = group_move.number;
+                self.plan.blocked.push(Blocked { group, reason, is_catching_up });
             }
             Next::HandOver { heirs: successors, reason } => {
                 match self.leads.best_successor(&successors) {

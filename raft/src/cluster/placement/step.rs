@@ -10,6 +10,8 @@ use super::{Action, Group, META, cluster::Cluster, target::Target};
 pub(super) enum Next {
     Nothing,
     Blocked(String),
+    /// A new replica must catch up first.
+    CatchingUp(String),
     /// Leadership must be transferred first.
     HandOver {
         heirs: Vec<NodeId>,
@@ -47,8 +49,8 @@ impl GroupMove<'_> {
             Some(reason) if !successors.is_empty() => Next::HandOver { heirs: successors, reason },
             _ if self.is_at_target() => self.learners(),
             _ => match self.towards(leader) {
-                Next::Blocked(reason) => {
-                    self.drop_surplus_learner().unwrap_or(Next::Blocked(reason))
+                blocked @ (Next::Blocked(_) | Next::CatchingUp(_)) => {
+                    self.drop_surplus_learner().unwrap_or(blocked)
                 }
                 next => next,
             },
@@ -183,7 +185,7 @@ impl GroupMove<'_> {
     fn not_caught_up(&self, missing: &[NodeId], ready: &[NodeId]) -> Next {
         let late = missing.iter().find(|id| !ready.contains(id));
         let label = late.map(|id| self.cluster.label(*id)).unwrap_or_default();
-        Next::Blocked(format!("{label} has not caught up yet: {}", self.aim.reason))
+        Next::CatchingUp(format!("{label} has not caught up yet: {}", self.aim.reason))
     }
 
     /// Adds or removes learners once the voters match the target.

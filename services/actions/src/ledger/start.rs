@@ -2,7 +2,7 @@
 
 use alerts::{Now, Obstacle};
 use kit::action::{ActionError, StepOutput};
-use model::{HealthStatus, Millis};
+use model::{HealthStatus, Millis, legacy_text::plans};
 
 use super::{Inputs, Ledger, guards::check_fresh, triggers::is_triggered};
 use crate::{Cause, Mode, Run, State};
@@ -22,8 +22,7 @@ impl Ledger {
         let Some(action) = run.and_then(|run| inputs.action(&run.call.action)) else { return };
         let changes = self.runs[&id].call.summary_of_changes();
         match result {
-            // An agent of version 0.3.0 would run its command without the values.
-            Ok(StepOutput::Plan(plan)) if !plan.summary.ends_with(&changes) => {
+            Ok(StepOutput::Plan(plan)) if !plans::includes_changes(&plan.summary, &changes) => {
                 let detail =
                     "nothing was changed: the plan omits the recommended values; upgrade the agent";
                 return self.finish(id, State::Failed, detail, inputs);

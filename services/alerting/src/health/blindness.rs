@@ -15,7 +15,7 @@ use model::{Millis, Resource, ResourceId, ResourceSpec};
 use super::{
     ResourceView,
     causes::{DependencyEffect, MAX_DEPTH, cause_of},
-    continue_or_resolve, desired_alert, has_recovered, is_reported_by_source, is_reported_by_store,
+    continue_or_resolve, desired_alert, is_over, is_reported_by_source, is_reported_by_store,
     is_unchecked, outage_level, source_of, unchecked_wait,
 };
 use crate::{
@@ -91,9 +91,10 @@ impl Blindness {
         for id in others.map(|(id, _)| id).collect::<Vec<_>>() {
             continue_or_resolve(dispatcher, id, resources, now);
         }
-        dispatcher.withhold_resolved(ORIGIN, |resource| {
-            let row = resource.parse().ok().and_then(|id| (resources.lookup)(&id));
-            row.is_some_and(|row| !has_recovered(&row))
+        dispatcher.withhold_resolved(ORIGIN, |alert| {
+            let row =
+                alert.label("resource_id").parse().ok().and_then(|id| (resources.lookup)(&id));
+            row.is_some_and(|row| !is_over(alert, &row))
         });
     }
 

@@ -22,7 +22,7 @@ use super::{
 use crate::Settings;
 
 /// An alert that fired this long before its cause failed is about another problem, and represents no other resource.
-const MAX_LEAD: Millis = Millis::from_secs(300);
+pub(super) const MAX_LEAD: Millis = Millis::from_secs(300);
 /// Maximum number of a cause's receivers that an affected resource names.
 const MAX_NAMED_RECEIVERS: usize = 10;
 
@@ -130,6 +130,7 @@ impl<'a> Selection<'a> {
         for row in &affected {
             causes.effect(row).cause_receivers.clone_from(&receivers);
         }
+        let mut representatives = self.blind_representatives(root, &affected);
         // A lesser problem is not worth a notification if someone knows of its cause. Scoped receivers do not count:
         // adding one must not change what other teams get.
         let is_known = of_root.values().any(|name| self.settings.dispatch.scope_of(name).is_all());
@@ -149,7 +150,6 @@ impl<'a> Selection<'a> {
                 row.id().clone(),
             )
         });
-        let mut representatives: BTreeMap<String, &Resource> = BTreeMap::new();
         for row in affected {
             let (covered, missing): (BTreeSet<_>, BTreeSet<_>) = self
                 .reached(row, outage_level(row), cache)
@@ -173,6 +173,33 @@ impl<'a> Selection<'a> {
                 representatives.extend(missing.into_iter().map(|key| (key, row)));
             }
         }
+    }
+
+    /// Returns the representatives that have no result at the moment, by the key of each recipient that has their
+    /// outage. After a pause of the monitor, the first resource to be checked again would otherwise replace them.
+    fn blind_representatives<'r>(
+        &self,
+        root: &Resource,
+        affected: &[&'r Resource],
+    ) -> BTreeMap<String, &'r Resource> {
+        let mut representatives = BTreeMap::new();
+        for row in affected.iter().copied().filter(|row| is_unchecked(row)) {
+            let outage = self.dispatcher.firing_about(resource_subject(row.id().as_str(), true));
+            let Some((id, alert)) = outage.filter(|(_, alert)| {
+                alert.is_representative()
+                    && alert.level == Level::CRITICAL
+                    && !fired_before(alert, root)
+            }) else {
+                continue;
+            };
+            let delivered = self.delivered.get_or_init(|| self.dispatcher.delivered()).get(&id);
+            for recipient in self.settings.dispatch.recipients(&alert.routing_labels()) {
+                if delivered.is_some_and(|all| all.contains(recipient.receiver.as_str())) {
+                    representatives.insert(recipient.key, row);
+                }
+            }
+        }
+        representatives
     }
 
     /// Returns the receivers that have the alert of a resource's cause, for a resource that pages in spite of it.
@@ -215,14 +242,20 @@ impl<'a> Selection<'a> {
     }
 
     fn predates(&self, row: &Resource, root: &Resource) -> bool {
-        let fired = self.firing(row).and_then(|(_, alert)| alert.fired);
-        fired.is_some_and(|fired| root.state.health_since.since(fired.wall) > MAX_LEAD)
+        self.firing(row).is_some_and(|(_, alert)| fired_before(alert, root))
     }
 
     fn firing(&self, row: &Resource) -> Option<(Fingerprint, &'a Alert)> {
         self.dispatcher
             .firing_about(resource_subject(row.id().as_str(), outage_level(row).is_some()))
     }
+}
+
+/// Returns true if an alert fired long before its cause failed.
+fn fired_before(alert: &Alert, root: &Resource) -> bool {
+    // A period without results restarts `health_since`, but not the faults.
+    let failed = root.worst_fault_starts().fold(root.state.health_since, Ord::min);
+    alert.fired.is_some_and(|fired| failed.since(fired.wall) > MAX_LEAD)
 }
 
 pub(super) fn list(receivers: &BTreeSet<&str>) -> String {

@@ -1,6 +1,7 @@
 //! Tests from resource health to notifications, with a simulated clock, resources and store.
 
 mod blindness;
+mod coincidences;
 mod default_routes;
 mod endings;
 mod examples;

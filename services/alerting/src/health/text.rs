@@ -139,12 +139,22 @@ pub(super) fn faults(
     })
 }
 
-/// Returns the annotations of an alert that ends, and true unless a recovery was measured. `row` is `None` if the
+/// Returns the annotations of an alert that ends, and true unless a measurement has ended it. `row` is `None` if the
 /// resource was removed.
 pub(super) fn ending(alert: &Alert, row: Option<&Resource>, now: WallTime) -> (Labels, bool) {
     let mut annotations = resolved_annotations(alert, row.is_none(), now);
-    let Some(row) = row.filter(|_| alert.is_outage()) else { return (annotations, row.is_none()) };
+    let Some(row) = row else { return (annotations, true) };
     let (began, _) = alert.times();
+    if !alert.is_outage() {
+        let status = row.state.health.beneath();
+        if status != HealthStatus::Healthy {
+            let lasted = human_duration(now.since(began));
+            let summary =
+                format!("{} is checked again after {lasted}, and is {status}", display::name(row));
+            annotations.insert("summary".to_owned(), summary);
+        }
+        return (annotations, false);
+    }
     // A fault that returned counts by its last ending.
     let mut seen = BTreeSet::new();
     let latest = row.ended_faults().iter().rev().filter(|ended| seen.insert(ended.fault.id()));

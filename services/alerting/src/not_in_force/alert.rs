@@ -2,12 +2,12 @@
 
 use std::{sync::Arc, time::Duration};
 
-use alerts::{DesiredAlert, Dispatcher, Labels, NAME, Now, OwnProblem};
+use alerts::{DesiredAlert, Dispatcher, NAME, Now, OwnProblem};
 use model::{Millis, fault::FAULT_RULES};
 use tokio::time::sleep;
 
 use super::{NotInForce, NotInForceKind, NotInForceList, collect};
-use crate::{Owned, Settings, leader_state::LeaderState, owner::copy_for_owner};
+use crate::{Settings, leader_state::LeaderState};
 
 const ORIGIN: &str = "own/not-in-force";
 const POLL_INTERVAL: Duration = Duration::from_secs(10);
@@ -42,7 +42,12 @@ pub(super) fn raise(
         |entry: &&NotInForce| entry.kind.alert_name() == OwnProblem::NotInForce.name();
     for entry in list.entries.iter().filter(is_unreported) {
         let original = for_monitoring_team(entry, settings);
-        desired.extend(for_owner(&original, entry, dispatcher, settings));
+        desired.extend(settings.copy_unless_covered(
+            &original,
+            &entry.owned,
+            &OWN_LABELS,
+            dispatcher,
+        ));
         desired.push(original);
     }
     let keep_firing_for = if list.is_partial { KEEP_FIRING_WHILE_PARTIAL } else { KEEP_FIRING_FOR };
@@ -63,30 +68,4 @@ fn for_monitoring_team(entry: &NotInForce, settings: &Settings) -> DesiredAlert 
         generator_url: format!("{}/ui/analysis/not-in-force", settings.external_url),
         ..settings.self_alert(OwnProblem::NotInForce, &about, format!("{subject}: {reason}"))
     }
-}
-
-/// Returns `None` if there is no owner, or the original reaches all of the owner's recipients.
-fn for_owner(
-    original: &DesiredAlert,
-    entry: &NotInForce,
-    dispatcher: &Dispatcher,
-    settings: &Settings,
-) -> Option<DesiredAlert> {
-    let owner = settings.owner_of(&entry.owned);
-    if owner.is_empty() {
-        return None;
-    }
-    let mut own: Labels = original.labels.clone();
-    own.retain(|name, _| OWN_LABELS.contains(&name.as_str()));
-    let mut copy = copy_for_owner(original.clone(), &owner, own);
-    if let Owned::Scoped(scope) = &entry.owned
-        && alerts::is_within(scope, &copy.labels)
-    {
-        copy.scope = scope.clone();
-    }
-    let recipients = settings.recipients_of(&copy.labels);
-    let covered = &recipients & &settings.recipients_of(&original.labels);
-    // A change of routes is no reason to send "resolved".
-    let is_firing = copy.subject.and_then(|subject| dispatcher.firing_about(subject)).is_some();
-    (covered != recipients || is_firing).then_some(DesiredAlert { covered: Some(covered), ..copy })
 }

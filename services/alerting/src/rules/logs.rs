@@ -8,23 +8,26 @@ use std::{
 };
 
 use alerts::{
-    DesiredAlert, OwnProblem,
+    DesiredAlert, Dispatcher, Fingerprint, NAME, OwnProblem, Scope,
     rules::{Evaluation, Group, Rule, RuleContext},
 };
 use futures_util::{StreamExt, stream};
 use history::{LogQuery, LogStore};
 use logquery::{Error, Source};
-use model::WallTime;
+use model::{WallTime, fault::FAULT_RULES};
 use tokio::time::Instant;
 
 use super::{
     Evaluations,
     group::{Evaluator, Failure, MIN_TIMEOUT, TEMPLATE_TIMEOUT, Tick},
 };
-use crate::{Settings, Shared, external_store::Outage};
+use crate::{Owned, Settings, external_store::Outage, leader_state::LeaderState};
 
 /// A quarter of a store's slots, so that a slow group leaves some to the others.
 const MAX_CONCURRENT_RULES: usize = 4;
+const STORE_LABEL: &str = "log_store";
+/// The labels that describe a failure, in the alert and in its copies.
+const OWN_LABELS: [&str; 3] = [NAME, "severity", STORE_LABEL];
 
 impl Evaluator<'_> {
     pub(super) async fn evaluate_logs(&self, source: &Source, tick: &Tick) {
@@ -131,23 +134,95 @@ impl Evaluator<'_> {
     }
 }
 
-/// Returns one alert for each store that fails, however many rules it pauses.
+/// A rule group that waits for its store.
+struct PausedGroup {
+    store: String,
+    scope: Scope,
+    summary: String,
+}
+
+impl PausedGroup {
+    fn alert(&self, settings: &Settings) -> DesiredAlert {
+        let about = [(STORE_LABEL, self.store.as_str())];
+        settings.self_alert(OwnProblem::LogStoreFailing, &about, self.summary.clone())
+    }
+}
+
+/// Returns one alert for each store that fails, however many rules it pauses, and copies for their teams.
 pub(crate) fn failing_log_stores(
-    shared: &Shared,
+    leader: &LeaderState,
     settings: &Settings,
     evaluations: &Evaluations,
 ) -> Vec<DesiredAlert> {
     let failure = |group: &Group| {
         let source = group.logs.as_ref()?;
         let rule = group.rules.iter().find(|rule| evaluations.paused.contains(&rule.origin))?;
-        let stores = shared.history.log_stores(&group.scope);
-        let name = LogStore::select(&stores, source, &group.scope).ok()?.name.clone();
+        let stores = leader.shared.history.log_stores(&group.scope);
+        let store = LogStore::select(&stores, source, &group.scope).ok()?.name.clone();
         let reason = evaluations.errors.get(&rule.origin)?;
-        let summary = format!("the log store {name} fails, so the rule {} is {reason}", rule.name);
-        let about = [("log_store", name.as_str())];
-        let alert = settings.self_alert(OwnProblem::LogStoreFailing, &about, summary);
-        Some((name, alert))
+        let summary = format!("the log store {store} fails, so the rule {} is {reason}", rule.name);
+        Some(PausedGroup { store, scope: group.scope.clone(), summary })
     };
-    let by_store: BTreeMap<_, _> = settings.rules.iter().filter_map(failure).collect();
-    by_store.into_values().collect()
+    let paused: Vec<_> = settings.rules.iter().filter_map(failure).collect();
+    let by_store: BTreeMap<_, _> = paused.iter().map(|group| (&group.store, group)).collect();
+    let mut all: Vec<_> = by_store.into_values().map(|group| group.alert(settings)).collect();
+    if leader.shared.shards.rules_version() >= FAULT_RULES {
+        all.extend(copies_for_owners(&paused, settings, &leader.dispatcher.lock()));
+    }
+    all
+}
+
+/// Returns one copy for each store and team. It names only a rule of that team.
+fn copies_for_owners(
+    paused: &[PausedGroup],
+    settings: &Settings,
+    dispatcher: &Dispatcher,
+) -> Vec<DesiredAlert> {
+    let mut copies = BTreeMap::new();
+    for group in paused {
+        let owned = Owned::Scoped(group.scope.clone());
+        let mut identity = settings.owner_of(&owned);
+        identity.insert(STORE_LABEL.to_owned(), group.store.clone());
+        // Copies of one subject would replace each other.
+        let subject = Some(Fingerprint::of(&identity));
+        let original = DesiredAlert { subject, ..group.alert(settings) };
+        let copy = settings.copy_unless_covered(&original, &owned, &OWN_LABELS, dispatcher);
+        copies.extend(copy.map(|copy| (identity, copy)));
+    }
+    copies.into_values().collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn each_team_with_a_paused_rule_gets_one_copy_that_names_its_own() {
+        let receiver = |name: &str, scope: Option<&str>| {
+            let webhook = json!({"url": format!("http://127.0.0.1/{name}")});
+            json!({"name": name, "scope": scope, "webhook_configs": [webhook]})
+        };
+        let settings = Settings::of_section(&json!({"receivers": [
+            receiver("all", None),
+            receiver("shop", Some("team=shop")),
+            receiver("bank", Some("team=bank")),
+        ]}));
+        let paused =
+            ["", "team=shop", "team=shop", "team=bank", "team=without-receiver"].map(|scope| {
+                PausedGroup {
+                    store: "loki".to_owned(),
+                    scope: scope.parse().unwrap(),
+                    summary: format!("a rule of {scope}"),
+                }
+            });
+
+        let copies = copies_for_owners(&paused, &settings, &Dispatcher::default());
+
+        let teams: Vec<_> = copies.iter().map(|copy| copy.labels["team"].as_str()).collect();
+        assert_eq!(teams, ["bank", "shop"]);
+        assert_eq!(copies[0].annotations["summary"], "a rule of team=bank");
+        assert_ne!(copies[0].subject, copies[1].subject);
+    }
 }

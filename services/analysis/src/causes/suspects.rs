@@ -7,6 +7,8 @@ use api_types::causes::SuspectView;
 use model::{
     HealthStatus, Resource, WallTime,
     event::{Event, EventKind},
+    fault::OpenFault,
+    legacy_text,
 };
 use topology::Topology;
 
@@ -36,6 +38,8 @@ struct Problem {
     since: WallTime,
     status: HealthStatus,
     reason: String,
+    /// The codes of its faults, worst first; `None` if version 0.4.0 has recorded it.
+    codes: Option<Vec<String>>,
 }
 
 impl<'a> Candidates<'a> {
@@ -166,11 +170,10 @@ impl<'a> Candidates<'a> {
         notes
     }
 
-    /// Returns the metric whose threshold is named in the resource's problem, or else its latency if that is unusual.
+    /// Returns the metric whose threshold the resource has crossed, or else its latency if that is unusual.
     fn symptom_metric(&self, at: usize, metrics: &[Metric]) -> Option<&str> {
-        let reason = self.problems.get(&at).map_or("", |problem| problem.reason.as_str());
         let limited = self.topology.rows[at].spec.policy.thresholds.keys().map(String::as_str);
-        let crossed = limited.filter(|name| reason.contains(name)).max_by_key(|name| name.len());
+        let crossed = self.problems.get(&at).and_then(|problem| problem.crossed(limited));
         let is_slow = metrics.iter().any(|metric| metric.name() == LATENCY && metric.is_unusual());
         crossed.or(is_slow.then_some(LATENCY))
     }
@@ -227,6 +230,21 @@ impl Problem {
     fn is_failure(&self) -> bool {
         self.status == HealthStatus::Critical
     }
+
+    /// Returns the one of these metrics that has the worst fault.
+    fn crossed<'m>(&self, metrics: impl Iterator<Item = &'m str>) -> Option<&'m str> {
+        let Some(codes) = &self.codes else {
+            let named =
+                metrics.filter(|name| legacy_text::reasons::names_metric(&self.reason, name));
+            return named.max_by_key(|name| name.len());
+        };
+        let rank = |name: &'m str| Some((codes.iter().position(|code| code == name)?, name));
+        metrics.filter_map(rank).min().map(|(_, name)| name)
+    }
+}
+
+fn codes(faults: &[OpenFault]) -> Vec<String> {
+    faults.iter().map(|fault| fault.code.clone()).collect()
 }
 
 fn is_unhealthy(status: HealthStatus) -> bool {
@@ -240,6 +258,7 @@ fn current_problem(row: &Resource, period: Period) -> Option<Problem> {
         since,
         status,
         reason: row.state.health.reason(),
+        codes: row.state.faults.is_some().then(|| codes(&row.faults())),
     })
 }
 
@@ -250,5 +269,24 @@ fn past_problem(event: &Event, period: Period) -> Option<Problem> {
         since: event.time,
         status: event.status,
         reason: event.reason.clone(),
+        codes: event.reason_code.is_some().then(|| codes(&event.faults)),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_fault_makes_a_metric_the_symptom() {
+        let crossed = |codes: Option<Vec<String>>| {
+            let reason = "the server says: queue is full".to_owned();
+            let status = HealthStatus::Critical;
+            let problem = Problem { since: WallTime(0), status, reason, codes };
+            problem.crossed(["load", "queue"].into_iter())
+        };
+        assert_eq!(crossed(Some(vec!["check".to_owned()])), None);
+        assert_eq!(crossed(Some(vec!["check".to_owned(), "load".to_owned()])), Some("load"));
+        assert_eq!(crossed(None), Some("queue"), "version 0.4.0 has only the reason");
+    }
 }

@@ -96,8 +96,8 @@ pub(super) fn without_profile(
 
 /// Returns the name and the job of the current series by which any profile recognizes its product.
 fn recognizing_series(doctor: &Doctor, context: &QueryContext<'_>) -> Option<HashSet<Labels>> {
-    let profiles = doctor.profiles.visible(&doctor.scope);
-    let names: Vec<_> = profiles.iter().flat_map(|profile| profile.matches.clone()).collect();
+    let products = doctor.profiles.products(&doctor.scope);
+    let names: Vec<_> = products.into_iter().flat_map(|product| product.matches).collect();
     let query = format!("group by ({NAME}, job) ({{{NAME}=~{:?}}})", names.join("|"));
     match context.query(&query, Steps::at(doctor.shards.now().0)).ok()?.value {
         QueryValue::Vector(all) => Some(all.into_iter().map(|series| series.labels).collect()),

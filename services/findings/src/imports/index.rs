@@ -8,16 +8,13 @@ use kit::findings::{
     Assessment, Verdict,
     images::{ImageName, RULES},
 };
-use model::{Resource, ResourceType, WallTime, selector::Selector};
+use model::{Resource, ResourceType, WallTime, facts::RunState, selector::Selector};
 
 use super::{
     VALID_FOR,
     stored::{Image, Import},
     unknown,
 };
-
-/// The first words of the reasons of containers that do not run. One that is restarting retains its findings.
-const NOT_RUNNING: [&str; 4] = ["stopped", "exited", "created", "removed"];
 
 /// All imports.
 #[derive(Default)]
@@ -117,8 +114,8 @@ impl Imports {
         for row in rows.iter().filter(|row| row.spec.resource_type == ResourceType::Container) {
             let Some(runtime) = &row.spec.runtime else { continue };
             let unknown = unknown(row);
-            let reason = row.state.health.reason();
-            let is_stopped = NOT_RUNNING.iter().any(|word| reason.starts_with(word));
+            // One that is restarting retains its findings.
+            let is_stopped = row.run_state() == Some(RunState::Stopped);
             let Some(image) = runtime.images.first().filter(|_| !is_stopped) else { continue };
             let verdicts = self.assess_image(row, image, Some(&runtime.revision), now);
             for (rule, verdict) in RULES.into_iter().zip(verdicts.into_iter().flatten()) {

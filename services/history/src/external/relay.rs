@@ -57,16 +57,16 @@ impl Shared {
         let request = WriteRequest { receiver: Arc::clone(receiver), body };
         let sending = Box::pin(self.external.route.send(self, &request));
         let sent = timeout(receiver.timeout.as_duration(), sending).await;
-        match sent.unwrap_or_else(|_| Err("it does not respond".to_owned())) {
+        match sent.unwrap_or_else(|_| Err("it does not respond".to_owned().into())) {
             Ok(SendOutcome::Accepted) => {
                 self.external.recent.lock().push(request.body);
                 Ok(None)
             }
             Ok(SendOutcome::Rejected(rejection)) => Ok(Some(rejection)),
             Ok(SendOutcome::Retry(reason, _)) => Err(not_stored(&reason)),
-            Err(reason) => {
+            Err(error) => {
                 self.external.recent.lock().mark_unconfirmed();
-                Err(not_stored(&reason))
+                Err(not_stored(&error.to_string()))
             }
         }
     }

@@ -11,8 +11,7 @@ use tokio::time::{Instant, timeout};
 use wire::remote_write::Message;
 
 use crate::{
-    External, History, Shared, Unavailable, failover::own_reason, forward::RemoteWriter,
-    settings::RemoteWriteTarget,
+    External, History, Shared, Unavailable, forward::RemoteWriter, settings::RemoteWriteTarget,
 };
 
 /// Without the prefix of local metrics, because only the store has it.
@@ -99,12 +98,10 @@ impl History {
         let began = Instant::now();
         let found = timeout(QUERY_TIMEOUT, Box::pin(self.read_watermarks(&external))).await;
         let found = found.unwrap_or_else(|_| Err("the store does not respond".to_owned()));
-        let result = found
-            .map_err(|reason| format!("queries fail: {}", own_reason(&reason)))
-            .and_then(|found| {
-                let oldest = shared.now() - external.max_delay.0.cast_signed();
-                complete_until(&found, &live_senders(shared), since, oldest)
-            });
+        let result = found.map_err(|reason| format!("queries fail: {reason}")).and_then(|found| {
+            let oldest = shared.now() - external.max_delay.0.cast_signed();
+            complete_until(&found, &live_senders(shared), since, oldest)
+        });
         let result = shared.external.observed.lock().record(result);
         last.insert(Confirmation { began, result }).result.clone()
     }

@@ -2,7 +2,10 @@
 
 use std::{sync::Arc, time::Duration};
 
-use model::NodeId;
+use model::{
+    NodeId,
+    attempt::{Attempt, Cause, Phase},
+};
 use raft::PeerCall;
 use tokio::time::{timeout, timeout_at};
 
@@ -58,7 +61,13 @@ pub(super) async fn send_from<R: Outbound>(
         return Box::pin(request.send(shared)).await;
     }
     let outcome = call(shared, node, request).await.map_err(Failure::unreachable)?;
-    outcome.map_err(|failure| Failure::Unreachable(failure.to_string(), failure.attempt()))
+    outcome.map_err(|failure| match failure {
+        // The attempt keeps an error status from being taken for this node's own fault.
+        Failure::Final(reason) => {
+            Failure::Unreachable(reason, Some(Attempt::new(Phase::Waiting, Cause::BadResponse)))
+        }
+        unreachable @ Failure::Unreachable(..) => unreachable,
+    })
 }
 
 async fn call<R: Outbound>(

@@ -3,7 +3,10 @@
 use std::{future::pending, sync::Arc, time::Duration};
 
 use futures_util::{FutureExt, TryFutureExt};
-use model::{NodeId, attempt::Side};
+use model::{
+    NodeId,
+    attempt::{Attempt, Side},
+};
 use parking_lot::Mutex;
 use raft::NodeRecord;
 use tokio::time::sleep;
@@ -22,6 +25,28 @@ const MAX_ATTEMPTS: usize = 5;
 const PROBE_INTERVAL: Duration = Duration::from_secs(15);
 /// Time without a response before the probe of [`Overlap::AfterFailedProbe`].
 const PROBE_DELAY: Duration = Duration::from_secs(2);
+
+/// The error of [`Route::send`]. Its text says where the request was tried.
+#[derive(Debug, thiserror::Error)]
+#[error("{failure}")]
+pub(crate) struct SendError {
+    /// Has the attempt of the first node that could make one.
+    pub(crate) failure: Failure,
+    /// This node's reason alone. The other nodes in the text change as the peers take turns.
+    pub(crate) own_reason: String,
+}
+
+impl From<Failure> for SendError {
+    fn from(failure: Failure) -> Self {
+        Self { own_reason: failure.to_string(), failure }
+    }
+}
+
+impl From<String> for SendError {
+    fn from(reason: String) -> Self {
+        Failure::Final(reason).into()
+    }
+}
 
 /// The way to one server.
 #[derive(Debug, Default)]
@@ -46,26 +71,17 @@ impl Route {
         }
     }
 
-    /// Sends a request from a node that reaches its server. If none does, the error says where it was tried.
+    /// Sends a request from a node that reaches its server.
     pub(crate) async fn send<R: Outbound>(
         &self,
         shared: &Arc<Shared>,
         request: &R,
-    ) -> Result<R::Response, String> {
-        self.try_send(shared, request).await.map_err(|failure| failure.to_string())
-    }
-
-    /// Like [`Self::send`]. The failure has the attempt of the first node that could make one.
-    pub(crate) async fn try_send<R: Outbound>(
-        &self,
-        shared: &Arc<Shared>,
-        request: &R,
-    ) -> Result<R::Response, Failure> {
+    ) -> Result<R::Response, SendError> {
         let me = shared.shards.node_id();
         let peers = shared.peers();
         if peers.is_empty() || request.server().is_none() {
             *self.0.lock() = State::Direct;
-            return send_from(shared, me, request).await;
+            return send_from(shared, me, request).await.map_err(SendError::from);
         }
         let nodes = self.0.lock().candidates(me, peers, R::OVERLAP);
         let head_start = self.head_start(shared, nodes[0], request).boxed();
@@ -75,13 +91,13 @@ impl Route {
         match race(&nodes, R::OVERLAP, head_start, attempt).await {
             Outcome::Reached(node, result) => {
                 self.move_to(shared, node, request);
-                result.map_err(Failure::Final)
+                result.map_err(SendError::from)
             }
             Outcome::Unreachable(reasons) => {
                 self.0.lock().record_failure();
                 let attempt =
                     failed.lock().iter().copied().min_by_key(|one| one.side() == Side::Own);
-                Err(Failure::Unreachable(describe(me, reasons, &shared.shards.nodes()), attempt))
+                Err(unreachable(me, reasons, attempt, &shared.shards.nodes()))
             }
         }
     }
@@ -159,12 +175,13 @@ async fn probe_until_reachable<R: Outbound>(shared: Arc<Shared>, probe: R) {
     }
 }
 
-/// Lists each distinct reason with its nodes, this node's first.
-fn describe(
+/// Builds the error that lists each distinct reason with its nodes, this node's first.
+fn unreachable(
     me: NodeId,
     mut reasons: Vec<(NodeId, String)>,
+    attempt: Option<Attempt>,
     members: &[(NodeId, NodeRecord)],
-) -> String {
+) -> SendError {
     let name = |node: NodeId| {
         let member = members.iter().find(|(other, _)| *other == node);
         member.map_or_else(|| node.to_string(), |(_, record)| record.facts.name.clone())
@@ -175,12 +192,10 @@ fn describe(
         let (_, reason) = &same[0];
         format!("{reason} (from {})", names.join(", "))
     });
-    parts.collect::<Vec<_>>().join("; ")
-}
-
-/// Returns this node's part of an error of [`Route::send`]. The rest changes as the peers take turns.
-pub(crate) fn own_reason(error: &str) -> &str {
-    error.split_once(" (from ").map_or(error, |(reason, _)| reason)
+    SendError {
+        failure: Failure::Unreachable(parts.collect::<Vec<_>>().join("; "), attempt),
+        own_reason: reasons.first().map(|(_, reason)| reason.clone()).unwrap_or_default(),
+    }
 }
 
 #[cfg(test)]
@@ -198,6 +213,15 @@ mod tests {
         assert_eq!(candidates(&mut state), [3, 1, 2].map(NodeId));
         sleep(2 * PROBE_INTERVAL).await;
         assert_eq!(candidates(&mut state), [1, 2, 3].map(NodeId));
+    }
+
+    #[test]
+    fn this_nodes_reason_is_complete_whatever_it_contains() {
+        let own = "HTTP 502 (from the proxy)";
+        let reasons = vec![(NodeId(1), "timed out".to_owned()), (NodeId(2), own.to_owned())];
+        let error = unreachable(NodeId(2), reasons, None, &[]);
+        assert_eq!(error.own_reason, own);
+        assert_eq!(error.to_string(), format!("{own} (from 2); timed out (from 1)"));
     }
 
     #[test]

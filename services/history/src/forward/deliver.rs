@@ -17,7 +17,7 @@ use super::{
 use crate::{
     Problem, Shared,
     external::Loss,
-    failover::{Route, own_reason},
+    failover::{Route, SendError},
     settings::RemoteWriteTarget,
 };
 
@@ -172,29 +172,32 @@ impl<'a> RemoteWriter<'a> {
         let began = Instant::now();
         let request = WriteRequest { receiver: Arc::clone(self.receiver), body };
         loop {
-            match self.send(&request).await {
-                SendOutcome::Accepted if backoff.is_at_max() => {
-                    info!(receiver = self.receiver.name, "remote write has resumed");
-                }
-                SendOutcome::Accepted => {}
-                SendOutcome::Rejected(rejection) => return Some(rejection),
-                SendOutcome::Retry(reason, requested_delay) => {
-                    self.is_resending = true;
-                    self.shared.counts.failed_sends.fetch_add(1, Relaxed);
-                    self.warn("remote write has failed; the samples stay queued", &reason);
-                    if !self.receiver.is_external || began.elapsed() > GRACE_PERIOD {
-                        self.report_failure(&reason);
+            let (error, requested_delay) = match self.send(&request).await {
+                Ok(SendOutcome::Accepted) => {
+                    if backoff.is_at_max() {
+                        info!(receiver = self.receiver.name, "remote write has resumed");
                     }
-                    let pause = backoff.next_delay();
-                    sleep(requested_delay.unwrap_or(pause).clamp(pause, MAX_PAUSE)).await;
-                    continue;
+                    return None;
                 }
+                Ok(SendOutcome::Rejected(rejection)) => return Some(rejection),
+                Ok(SendOutcome::Retry(reason, delay)) => (SendError::from(reason), delay),
+                Err(error) => (error, None),
+            };
+            self.is_resending = true;
+            self.shared.counts.failed_sends.fetch_add(1, Relaxed);
+            let reason = error.to_string();
+            self.warn("remote write has failed; the samples stay queued", &reason);
+            if !self.receiver.is_external {
+                self.report_failure(&reason);
+            } else if began.elapsed() > GRACE_PERIOD {
+                self.report_failure(&error.own_reason);
             }
-            return None;
+            let pause = backoff.next_delay();
+            sleep(requested_delay.unwrap_or(pause).clamp(pause, MAX_PAUSE)).await;
         }
     }
 
-    async fn send(&mut self, request: &WriteRequest) -> SendOutcome {
+    async fn send(&mut self, request: &WriteRequest) -> Result<SendOutcome, SendError> {
         let route = Arc::clone(&self.route);
         let previous_peer = route.peer();
         let mut sending = Box::pin(route.send(self.shared, request));
@@ -212,13 +215,13 @@ impl<'a> RemoteWriter<'a> {
         if self.receiver.is_external && sent.is_err() {
             self.shared.external.recent.lock().mark_unconfirmed();
         }
-        sent.unwrap_or_else(|reason| SendOutcome::Retry(reason, None))
+        sent
     }
 
     /// Reports remote write as failing, until the receiver accepts samples.
     pub(crate) fn report_failure(&mut self, reason: &str) {
         let problem = if self.receiver.is_external {
-            Problem::ExternalStore { reason: format!("writes fail: {}", own_reason(reason)) }
+            Problem::ExternalStore { reason: format!("writes fail: {reason}") }
         } else {
             Problem::RemoteWrite { receiver: self.receiver.name.clone(), reason: reason.to_owned() }
         };

@@ -139,7 +139,9 @@ impl AgentScrapes {
             if count >= MAX_AGENT_TARGETS || bytes > MAX_ASSIGNMENT_BYTES {
                 let error = "the agent has too many targets; move some to another agent";
                 let now = self.shared.now();
-                update(&self.shared, request, |state| state.record(now, 0.0, Some(error.into())));
+                update(&self.shared, request, |state| {
+                    state.record(now, 0.0, Some(error.into()), false);
+                });
                 continue;
             }
             let empty = || AgentJob { http: job.written_access.clone(), targets: Vec::new() };
@@ -250,6 +252,7 @@ impl Stream {
             let fetched =
                 fetched.map_err(|reason| Failure::Unreachable(sanitize(&reason), attempt));
             let seconds = duration.as_secs_f64();
+            let is_missed = fetched.as_ref().is_err_and(Failure::is_own);
             let attempt = Attempt { time: at.0, seconds, fetched, arrival };
             let Stored { failure, rejection } =
                 Box::pin(ingest(shared, self.request.clone(), attempt, &mut self.cache)).await?;
@@ -258,7 +261,9 @@ impl Stream {
                 rejections.extend(rejection);
             } else {
                 let error = failure.or(rejection);
-                update(shared, &self.request, |state| state.record(at.0, seconds, error));
+                update(shared, &self.request, |state| {
+                    state.record(at.0, seconds, error, is_missed);
+                });
             }
         }
         Ok(rejections)

@@ -8,6 +8,7 @@ use series::{Batch, Keyframe, Labels, STALE, Store, frame::KeyframeId};
 use wire::exposition::SeriesKey;
 
 use super::keyframes::Renewal;
+use crate::failover::Failure;
 
 /// Maximum number of cached lines. Further lines are parsed in every scrape.
 const MAX_LINES: usize = 1 << 19;
@@ -43,6 +44,8 @@ pub(super) struct Cache {
     pub(super) renewal: Renewal,
     /// True if most lines of the last page were cached.
     pub(super) is_warm: bool,
+    /// True if the last sample of `up` was 0.
+    pub(super) is_down: bool,
 }
 
 /// The lookups of one scrape. Its maps are built only if the page differs from the last one.
@@ -111,6 +114,12 @@ impl Lookup {
 }
 
 impl Cache {
+    /// Returns true if a failed scrape must write nothing, because the fault is ours. A target that was down stays so,
+    /// since a missing `up` would resolve its alerts without evidence.
+    pub(super) fn skips(&self, failure: &Failure) -> bool {
+        failure.is_own() && !self.is_down
+    }
+
     /// Discards the results of relabeling and of the label limits. The series remain, for their staleness markers.
     pub(super) fn invalidate(&mut self) {
         (self.lines, self.is_warm) = (Vec::new(), false);

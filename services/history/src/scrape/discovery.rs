@@ -23,7 +23,7 @@ use tracing::warn;
 use super::target::ADDRESS;
 use crate::{
     Endpoint, Shared, endpoint,
-    failover::{Outbound, Route, own_reason},
+    failover::{Outbound, Route, SendError},
 };
 use kubernetes::Kubernetes;
 use request::Reference;
@@ -77,6 +77,8 @@ pub(crate) struct Discovered(Vec<State>);
 struct State {
     targets: Vec<Labels>,
     error: Option<String>,
+    /// This node's part of `error`, to log each reason once.
+    own_reason: Option<String>,
     /// Time of the next refresh, for [`Discovery::Every`].
     due: Option<Instant>,
     route: Route,
@@ -136,10 +138,11 @@ impl State {
             Some((shared, request)) => self.route.send(shared, &request).await.map(|found| {
                 self.targets = found.into_iter().map(|labels| labels.0).collect();
             }),
-            None => discovery.refresh(&mut self.targets).await,
+            None => discovery.refresh(&mut self.targets).await.map_err(SendError::from),
         };
-        let error = refreshed.err();
-        let is_new = error.as_deref().map(own_reason) != self.error.as_deref().map(own_reason);
+        let error = refreshed.as_ref().err().map(ToString::to_string);
+        let own_reason = refreshed.err().map(|error| error.own_reason);
+        let is_new = own_reason != self.own_reason;
         if let Some(reason) = error.as_ref().filter(|_| is_new) {
             warn!(job, reason, "service discovery failed; keeping the previous targets");
         }
@@ -147,6 +150,7 @@ impl State {
         let (interval, _) = discovery.split_interval();
         self.due = interval.map(|interval| Instant::now() + interval.min(max));
         self.error = error;
+        self.own_reason = own_reason;
     }
 }
 

@@ -9,7 +9,7 @@ use endpoint::scrape::{Fetched, Page};
 use wire::DecodeError;
 
 use super::{
-    Plan,
+    Plan, TargetState,
     cache::Cache,
     request::{ScrapeRequest, max_bytes},
     samples::Scraped,
@@ -70,25 +70,28 @@ fn decompress_if_small(page: &mut Page, plan: &Plan) -> bool {
         && decompress(page, max_bytes(plan).min(SMALL_PAGE_BYTES)).is_ok()
 }
 
-/// Scrapes a target, and returns the duration and any error.
+/// Scrapes a target, and records the result in its state.
 pub(super) async fn scrape(
     shared: &Arc<Shared>,
     request: ScrapeRequest,
     route: &Route,
     time: i64,
     cache: &mut Cache,
-) -> (f64, Option<String>) {
+    state: &mut TargetState,
+) {
     let began = Instant::now();
-    let fetched = route.try_send(shared, &request).await;
+    let fetched = route.send(shared, &request).await.map_err(|error| error.failure);
     let seconds = match &fetched {
         Ok(fetched) => fetched.duration.as_secs_f64(),
         Err(_) => began.elapsed().min(request.plan.timeout.as_duration()).as_secs_f64(),
     };
+    let is_missed = fetched.as_ref().is_err_and(Failure::is_own);
     let attempt = Attempt { time, seconds, fetched, arrival: Arrival::Direct };
-    match ingest(shared, request, attempt, cache).await {
-        Ok(Stored { failure, rejection }) => (seconds, failure.or(rejection)),
-        Err(error) => (seconds, Some(format!("the samples were not stored: {error}"))),
-    }
+    let error = match ingest(shared, request, attempt, cache).await {
+        Ok(Stored { failure, rejection }) => failure.or(rejection),
+        Err(error) => Some(format!("the samples were not stored: {error}")),
+    };
+    state.record(time, seconds, error, is_missed);
 }
 
 /// Parses, relabels and stores a scrape, wherever its page was fetched.
@@ -124,6 +127,9 @@ pub(super) async fn ingest(
             let _decoder =
                 if is_short { None } else { shared.threads.decoders.acquire().await.ok() };
             (cache.run(shared, is_short, read).await?, permit)
+        }
+        Err(failure) if cache.skips(&failure) => {
+            return Ok(Stored { failure: Some(failure.to_string()), rejection: None });
         }
         Err(failure) => (Scraped::failed((&target, &plan), &failure, (time, seconds), cache), None),
     };

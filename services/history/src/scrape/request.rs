@@ -60,7 +60,10 @@ impl Outbound for ScrapeRequest {
         if let Some(error) = &self.plan.error {
             return Err(Failure::Final(error.clone()));
         }
-        self.page().send(&self.plan.job.access, &shared.targets.body_reads).await
+        let stalls = shared.shards.stalls();
+        let stalled = stalls.start_timer();
+        let body_reads = &shared.targets.body_reads;
+        self.page().send(&self.plan.job.access, body_reads, || stalled.elapsed()).await
     }
 }
 

@@ -301,6 +301,7 @@ impl<'a> Reader<'a> {
                 self.set(position, STALE);
             }
         }
+        self.cache.is_down = self.result.failure.is_some();
         self.result.is_outdated = self.outdated > 0 && self.outdated == self.retained;
         self.lookup.finish(self.cache, self.scraped);
         self.result

@@ -1,6 +1,9 @@
 mod deltas;
 
-use model::attempt::{Attempt, Cause, Phase};
+use model::{
+    Miss,
+    attempt::{Attempt, Cause, Phase},
+};
 use serde_json::{Value, json};
 use series::{Datum, is_stale};
 use wire::exposition::Format;
@@ -120,6 +123,32 @@ fn the_cause_of_a_failed_connection_is_a_series_until_the_target_responds() {
     cache.advance();
     let page = Ok((&b"a 1\n"[..], Format::Text));
     assert!(!is_current(Scraped::read((&target, &plan), page, (6, 0.0), &mut cache)));
+}
+
+#[test]
+fn our_own_fault_neither_takes_a_target_down_nor_ends_its_outage() {
+    let (target, plan) = planned(json!({}), &[]);
+    let failure = |attempt| Failure::Unreachable("failed".to_owned(), Some(attempt));
+    let no_route = failure(Attempt::missed(Miss::NoRoute));
+    let refused = failure(Attempt::new(Phase::Connecting, Cause::Refused));
+    let mut cache = Cache::default();
+    assert!(cache.skips(&no_route) && !cache.skips(&refused));
+    Scraped::failed((&target, &plan), &refused, (5, 0.0), &mut cache);
+    cache.advance();
+    assert!(!cache.skips(&no_route));
+    Scraped::read((&target, &plan), Ok((&b"a 1\n"[..], Format::Text)), (6, 0.0), &mut cache);
+    assert!(cache.skips(&no_route));
+}
+
+#[test]
+fn only_repeated_and_recent_misses_are_a_problem() {
+    let (target, plan) = planned(json!({}), &[]);
+    let mut state = TargetState::idle(&target, &plan);
+    for (is_missed, is_blind) in [(true, false), (false, false), (true, false), (true, true)] {
+        state.record(0, 0.0, None, is_missed);
+        assert_eq!(state.is_blind(0), is_blind);
+    }
+    assert!(!state.is_blind(3_600_000));
 }
 
 #[test]

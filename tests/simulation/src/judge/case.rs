@@ -12,6 +12,8 @@ pub(super) const MEMORY: Seconds = IMPROVEMENT_HOLD + 2 * LAG;
 pub(super) struct Fault {
     pub(super) severity: Severity,
     since: Seconds,
+    /// The time at which it reached its severity, or at which the monitor last had to learn that anew.
+    pub(super) reached_at: Seconds,
     /// Its start, if someone must be alerted although the resource is already known to fail.
     pub(super) new_at: Option<Seconds>,
     /// True if the resource has had a worse fault during this one, or shortly before.
@@ -86,6 +88,17 @@ impl Case {
         self.severity() == Some(Severity::Critical) || self.is_in_maintenance(now)
     }
 
+    /// Returns true if it is CRITICAL only in parts, as a machine with a full disk is.
+    pub(super) fn still_responds(&self, now: Seconds) -> bool {
+        !self.target.parts.contains_key(&Part::Response) && !self.is_in_maintenance(now)
+    }
+
+    /// Returns true if it still responds, and had all of its faults long before a dependent began to fail.
+    pub(super) fn is_unrelated_to(&self, dependent: &Self, now: Seconds) -> bool {
+        let is_older = |fault: &Fault| Some(fault.reached_at + MEMORY) < dependent.faulty_since();
+        self.still_responds(now) && self.faults.values().all(is_older)
+    }
+
     pub(super) fn observe_requests(&mut self, target: &Target, now: Seconds) {
         let known = &self.target;
         let is_mute_changed = target.silenced_until != known.silenced_until
@@ -127,6 +140,9 @@ impl Case {
             let recent = self.seen_at.values_mut().filter(|at| now <= **at + MEMORY);
             recent.for_each(|at| *at = now);
         }
+        if self.interrupted_at == Some(now) || !world.are_faults_tracked() {
+            self.faults.values_mut().for_each(|fault| fault.reached_at = now);
+        }
         if self.target.is_blind {
             self.last_blind_at = Some(now);
         } else {
@@ -160,7 +176,13 @@ impl Case {
                     let since = self.faults[&part].since;
                     self.faults.insert(
                         part,
-                        Fault { severity, since, new_at: None, has_been_lesser: true },
+                        Fault {
+                            severity,
+                            since,
+                            reached_at: now,
+                            new_at: None,
+                            has_been_lesser: true,
+                        },
                     );
                 }
                 None if known.is_some() => {
@@ -198,7 +220,10 @@ impl Case {
         let is_new = world.are_faults_tracked() && !is_known;
         let new_at = is_new.then_some(now);
         let since = self.faults.get(&part).map_or(now, |fault| fault.since);
-        self.faults.insert(part, Fault { severity, since, new_at, has_been_lesser: false });
+        self.faults.insert(
+            part,
+            Fault { severity, since, reached_at: now, new_at, has_been_lesser: false },
+        );
     }
 
     /// Returns true if a fault that starts now may be taken for the one that this part had a moment ago.

@@ -19,6 +19,7 @@ pub(super) struct OpenAlert {
     /// The worst severity that was received.
     pub(super) severity: Option<Severity>,
     pub(super) opened_at: Seconds,
+    group_key: String,
     /// The time and the day of the last message.
     pub(super) received_at: Seconds,
     pub(super) received_on: u32,
@@ -73,6 +74,15 @@ impl Inboxes {
         self.open.keys().filter(|place| place.is_under(message)).cloned().collect()
     }
 
+    /// Closes the alerts that a webhook cannot tell from the one that a message resolves.
+    pub(super) fn close_twins(&mut self, place: &Place, message: &Message) {
+        let is_twin = |other: &Place, alert: &OpenAlert| {
+            Place { key: place.key.clone(), ..other.clone() } == *place
+                && alert.group_key == message.group_key
+        };
+        self.open.retain(|other, alert| place.inbox.deduplicates() || !is_twin(other, alert));
+    }
+
     pub(super) fn acknowledge(&mut self, id: Id) {
         let outages = self.open.keys().filter(|place| place.about == id && place.is_outage);
         let paged = outages.filter(|place| place.inbox.deduplicates());
@@ -83,6 +93,7 @@ impl Inboxes {
         let alert = self.open.entry(Place::of(line, message)).or_insert(OpenAlert {
             severity: None,
             opened_at: world.now,
+            group_key: message.group_key.clone(),
             received_at: world.now,
             received_on: world.days,
             is_confirmed: true,

@@ -11,6 +11,8 @@ use crate::world::{Id, Inbox, Line, Message, Seconds, Severity, World};
 const GOOD_NEWS: [&str; 3] = ["back up", "healthy", "recovered"];
 /// The words with which a resolved alert says that it is only about a lesser fault.
 const PARTIAL_END: &str = "is still CRITICAL";
+/// The words with which it says that only lesser faults remain.
+const END_OF_PAGE: &str = "still has a WARNING";
 
 impl Judge {
     pub(crate) fn read(&mut self, message: &Message, world: &World) -> Result<(), Violation> {
@@ -25,8 +27,11 @@ impl Judge {
                 self.check_good_news(line, &place, world.now)?;
                 if line.summary.contains(PARTIAL_END) {
                     self.close_lesser(&place)?;
+                } else if line.summary.contains(END_OF_PAGE) {
+                    self.close_page(&place, world.now)?;
                 } else {
                     self.close(&place, world.now)?;
+                    self.inboxes.close_twins(&place, message);
                 }
             }
         }
@@ -90,6 +95,15 @@ impl Judge {
         })
     }
 
+    fn close_page(&mut self, place: &Place, now: Seconds) -> Result<(), Violation> {
+        self.inboxes.close(place);
+        let case = &self.cases[&place.about];
+        let goes_on = case.severity() == Some(Severity::Critical) && now > case.changed_at + LAG;
+        self.counts.require(Rule::Evidence, case.fault_ended_at.is_some() && !goes_on, || {
+            format!("the page for {:?} is closed, but its fault is not over", place.about)
+        })
+    }
+
     /// Rejects a message that only repeats what its receiver knows.
     fn check_novelty(&mut self, message: &Message, world: &World) -> Result<(), Violation> {
         let is_ignored = message.inbox.deduplicates() && !self.inboxes.under(message).is_empty();
@@ -142,7 +156,8 @@ impl Judge {
         let Some(since) = self.cases[&id].failing_since else { return Ok(()) };
         let is_first = place.is_outage && self.inboxes.like(place).next().is_none();
         let is_plain = self.surroundings_changed_at(id).max(self.cases[&id].changed_at) <= since
-            && self.causes(id, now).all(|cause| self.is_plainly_seen(cause, now));
+            && self.causes(id, now).all(|cause| self.is_plainly_seen(cause, now))
+            && self.causes(id, now).skip(1).all(|cause| self.is_plain_cause(cause, since, now));
         let root = self.root_cause(id, now);
         if root == id || !is_first || !is_plain || matches!(place.inbox, Inbox::Manager(_)) {
             return Ok(());
@@ -164,6 +179,14 @@ impl Judge {
         self.counts.require(Rule::OnePage, known.is_none(), || {
             format!("{id:?} pages for the outage of {root:?}, which is known from {known:?}")
         })
+    }
+
+    /// A resource that still responds explains only what fails together with it, before anyone has acknowledged it.
+    fn is_plain_cause(&self, id: Id, effect_since: Seconds, now: Seconds) -> bool {
+        let case = &self.cases[&id];
+        let is_together = |since: Seconds| since.abs_diff(effect_since) <= LAG;
+        !case.still_responds(now)
+            || case.failing_since.is_some_and(is_together) && case.target.acknowledged_at.is_none()
     }
 
     fn is_plainly_seen(&self, id: Id, now: Seconds) -> bool {

@@ -51,6 +51,7 @@ impl Receivers {
         Message {
             inbox: self.inboxes[&channel.destination],
             key: notification.group_id.clone(),
+            group_key: notification.group_key.clone(),
             lines: lines.collect(),
             is_open: notification.is_open,
             is_confirmed: true,

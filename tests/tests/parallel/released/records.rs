@@ -243,9 +243,7 @@ impl Fixture {
     }
 
     async fn check_last_backup(&self) -> Result<()> {
-        // The doctor runs at a low priority, so its first report can time out on a busy machine.
-        let doctor = || self.get("/api/v1/analysis/doctor");
-        let report = eventually("the doctor responds", TIMEOUT * 3, doctor).await?;
+        let report = self.get("/api/v1/analysis/doctor").await?;
         let passed = json!({"name": "backup", "status": "passed"});
         same(&passed, find(&report["checks"], &passed, &["name"])?, &[])
     }

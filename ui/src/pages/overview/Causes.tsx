@@ -23,9 +23,12 @@ function Subject({ cause, name }: { cause: Cause; name: string }) {
   );
 }
 
-function NotificationStatus({ cause, delay }: { cause: Cause; delay?: string }) {
+type Delay = Pick<Incident, "not_notified" | "is_notification_pending">;
+
+function NotificationStatus({ cause, delay }: { cause: Cause; delay?: Delay }) {
   const { acknowledged_by: owner, notified, team, incidents } = cause;
-  const reason = delay?.includes(" notified") ? delay : delay && `Not notified: ${delay}`;
+  const why = delay?.not_notified;
+  const reason = delay?.is_notification_pending ? why : why && `Not notified: ${why}`;
   const notification = notified.length > 0 ? `Notified ${notified.join(", ")}` : (reason ?? "No one notified");
   const text = owner
     ? `Acknowledged by ${owner}`
@@ -49,7 +52,7 @@ function CauseRow({
   cause: Cause;
   name?: string;
   isOver: boolean;
-  delay?: string;
+  delay?: Delay;
 }) {
   // The situation no longer names a resolved cause, whose row stays while the pointer is on it.
   const nameOf = useResourceNames(given || !cause.resource_type ? [] : [cause.subject]);
@@ -106,7 +109,7 @@ const isUnnotified = (cause: Cause) => cause.notified.length === 0 && cause.inci
 function useDelays(causes: Cause[]) {
   const refetchOn = causes.filter(isUnnotified).length;
   const { data } = useQuery<Incident[]>(refetchOn > 0 ? "/api/v1/incidents?open=true" : null, 5, { refetchOn });
-  return (cause: Cause) => data?.find(({ id }) => cause.incidents.includes(id))?.not_notified ?? undefined;
+  return (cause: Cause) => data?.find(({ id }) => cause.incidents.includes(id));
 }
 
 /** Current problems, one row per root cause, unacknowledged ones first. */

@@ -24,7 +24,11 @@ function Description({ text, measured }: Fault) {
   return (
     <>
       {text}
-      {!measured && <div className="muted">No longer measured. It stays open for a day, unless it is dismissed.</div>}
+      {!measured && (
+        <div className="muted">
+          No longer measured. It ends within a day, unless the resource is down or not being checked.
+        </div>
+      )}
     </>
   );
 }

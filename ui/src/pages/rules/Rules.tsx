@@ -27,6 +27,8 @@ interface Evaluation {
   query: string;
   health: "ok" | "err" | "unknown";
   lastError: string;
+  /** Our addition to Prometheus's fields. */
+  paused?: boolean;
   state?: "firing" | "pending" | "inactive";
   alerts?: { state: string }[];
 }
@@ -74,7 +76,7 @@ function rowsOf(group: RuleGroup, evaluated: EvaluatedGroup[]): Row[] {
 
 function stateOf({ evaluation }: Row): keyof typeof STATES {
   // A rule that waits for the external store keeps its alerts.
-  if (evaluation?.lastError.startsWith("paused")) return evaluation.state === "firing" ? "firing" : "paused";
+  if (evaluation?.paused) return evaluation.state === "firing" ? "firing" : "paused";
   if (evaluation?.health === "err") return "error";
   if (evaluation?.state === "firing" || evaluation?.state === "pending") return evaluation.state;
   return evaluation?.health === "ok" ? (evaluation.state ?? "recording") : "unknown";

@@ -1,5 +1,6 @@
 //! The node that a backup is read from: another one through its API, or this one directly.
 
+use api_types::problem::ErrorCode;
 use cli::{
     client::{Client, Query},
     error::CliError,
@@ -117,15 +118,10 @@ impl Source for RemoteNode<'_> {
     }
 }
 
-/// Adds a hint about `--stale` to an error that may mean a lost quorum. Older nodes word that error differently.
+/// Adds a hint about `--stale` to an error that may mean a lost quorum.
 fn with_stale_hint(error: CliError) -> CliError {
     match error {
-        CliError::Api(mut rejection)
-            if rejection.status == StatusCode::SERVICE_UNAVAILABLE
-                && ["not respond", "not answer"]
-                    .iter()
-                    .any(|text| rejection.detail.contains(text)) =>
-        {
+        CliError::Api(mut rejection) if rejection.code == Some(ErrorCode::NoQuorum) => {
             rejection.detail.push_str(
                 "\nif the quorum is lost, `--stale` backs up this node's own replicas; use the node that was connected last",
             );

@@ -56,6 +56,19 @@ fn a_mount_is_missing_until_it_is_ignored_once() {
 }
 
 #[test]
+fn only_a_permanent_mount_that_is_gone_is_unmeasured_also_during_boot() {
+    let (host, mut check) = with_lost_mount();
+    mount(&host, &["/", "/other", "/var/lib/kubelet/pods/a"]);
+    check.missing(&host);
+    mount(&host, &["/"]);
+    host.write("/proc/uptime", "20.5 1.0\n");
+    let mut sample = read(&mut Collector::default(), &host);
+    parts::read(&host.root(), &mounts::read(&host.root()), &mut sample);
+    let inventory = Inventory::restore(check.machine, check.stored.as_ref());
+    assert_eq!(inventory.absent(&sample), ["/srv"]);
+}
+
+#[test]
 fn nothing_is_missing_during_boot_without_a_mount_table_or_on_another_machine() {
     let (host, mut check) = with_lost_mount();
     host.write("/proc/uptime", "20.5 1.0\n");

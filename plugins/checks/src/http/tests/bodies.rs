@@ -62,6 +62,24 @@ async fn a_body_of_one_mebibyte_is_read_and_one_byte_more_is_not() {
 }
 
 #[tokio::test]
+async fn a_body_without_assertions_is_measured() {
+    let large = format!("Content-Length: 3000000\r\n\r\n{}", "x".repeat(3_000_000));
+    for (method, rest, expected) in [
+        ("GET", "Content-Length: 2\r\n\r\nok", Some(2.0)),
+        ("GET", "Transfer-Encoding: chunked\r\n\r\n2\r\nok\r\n0\r\n\r\n", Some(2.0)),
+        ("GET", "\r\n", Some(0.0)),
+        ("GET", large.as_str(), Some(3e6)),
+        ("HEAD", "Content-Length: 7\r\n\r\n", Some(7.0)),
+        ("HEAD", "\r\n", None),
+    ] {
+        let address = serve_response(format!("HTTP/1.1 200 OK\r\n{rest}")).await;
+        let result = run_check(check(address, json!({"method": method}))).await;
+        assert_passed(&result);
+        assert_eq!(metric(&result, "body_bytes"), expected, "{method}");
+    }
+}
+
+#[tokio::test]
 async fn chunked_body_is_reassembled() {
     let chunked =
         "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n1\r\no\r\n1\r\nk\r\n0\r\n\r\n";

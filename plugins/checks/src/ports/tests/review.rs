@@ -95,6 +95,16 @@ fn a_port_joins_the_baseline_at_its_own_first_scan() {
 }
 
 #[test]
+fn an_unexpected_port_stays_so_when_loopback_is_included() {
+    let mut stored = Stored::new(&json!({}));
+    assert_eq!(["22", "22 80", "22 80"].map(|open| stored.scan(open))[2], Warning);
+    stored.redeclare(&json!({"loopback": true}));
+    assert_eq!(["22 80 631"; 3].map(|open| stored.scan(open)), [Warning; 3]);
+    let baseline = Inventory::of(&stored.resource).unwrap().baseline;
+    assert_eq!(baseline.iter().map(|port| port.number).collect::<Vec<_>>(), [22, 631]);
+}
+
+#[test]
 fn each_missing_port_and_each_confirmed_new_one_is_a_fault() {
     let keys = json!({"host": "a", "expect": [22, 443]});
     let scan = |redis| {

@@ -4,12 +4,17 @@ use std::time::Duration;
 
 use alerts::Outcome;
 use base64::{Engine, engine::general_purpose::STANDARD};
+use client::{
+    Phase, ProbeError,
+    dns::system::lookup,
+    error::{attempt_of, with_blame},
+};
 use lettre::{
     Address, Message,
     transport::smtp::{
         self,
         authentication::{Credentials, Mechanism},
-        client::{AsyncSmtpConnection, Certificate, CertificateStore, Identity, TlsParameters},
+        client::{AsyncSmtpConnection, CertificateStore, Identity, TlsParameters},
         commands::{Data, Mail, Rcpt},
         extension::{ClientId, Extension, MailBodyParameter, MailParameter},
     },
@@ -152,17 +157,25 @@ impl Delivery {
         let implicit = is_implicit.then(tls).transpose()?;
         // Per IP address, so that the next one is tried if the first is unreachable.
         let per_address = Some(self.timeout / 2);
-        let server = match &self.policy {
+        let servers = match &self.policy {
             Some(policy) => {
-                let address = policy.resolve(&self.smarthost, self.timeout / 2).await;
-                address.map_err(|reason| Outcome::NotSent(reason, None))?.to_string()
+                policy.resolve(&self.smarthost, self.timeout / 2).await.map(|one| vec![one])
             }
-            None => self.smarthost.clone(),
+            None => lookup(host, port.parse().unwrap_or_default(), self.timeout * 8 / 10).await,
         };
-        let mut connection =
-            AsyncSmtpConnection::connect_tokio1(&*server, per_address, &self.hello, implicit, None)
-                .await
-                .map_err(|reason| failed(&reason))?;
+        let servers = servers.map_err(|error: ProbeError| {
+            let attempt = error.attempt();
+            Outcome::NotSent(with_blame(error.into_detail(), Some(attempt)), None)
+        })?;
+        let mut connection = AsyncSmtpConnection::connect_tokio1(
+            &*servers,
+            per_address,
+            &self.hello,
+            implicit,
+            None,
+        )
+        .await
+        .map_err(|reason| failed(&reason))?;
         if !is_implicit && self.require_tls {
             if !connection.can_starttls() {
                 return Err(Outcome::Refused(
@@ -172,8 +185,17 @@ impl Delivery {
             }
             connection.starttls(tls()?, &self.hello).await.map_err(|reason| failed(&reason))?;
         }
+        if connection.is_encrypted() {
+            self.verify(&connection, host).map_err(|reason| Outcome::NotSent(reason, None))?;
+        }
         self.authenticate(&mut connection, host).await?;
         Ok(connection)
+    }
+
+    /// Verifies the server's chain by the cluster's time. Until then, nothing but EHLO may be sent over TLS.
+    fn verify(&self, connection: &AsyncSmtpConnection, host: &str) -> Result<(), String> {
+        let chain = connection.certificate_chain().map_err(|reason| reason.to_string())?;
+        self.tls.options(&self.tls.read_pems()?).verify(chain, host)
     }
 
     async fn authenticate(
@@ -202,14 +224,12 @@ impl Delivery {
     }
 
     fn tls(&self, host: &str) -> Result<TlsParameters, BoxError> {
-        let [ca_pem, certificate, key] = self.tls.read_pems()?;
+        let [_, certificate, key] = self.tls.read_pems()?;
+        // lettre would verify the chain by the local clock, so `Self::verify` does that. lettre still verifies the name,
+        // and that the server holds the certificate's key.
         let mut builder = TlsParameters::builder(host.to_owned())
-            .dangerous_accept_invalid_certs(self.tls.insecure_skip_verify);
-        if let Some(ca_pem) = ca_pem {
-            builder = builder
-                .certificate_store(CertificateStore::None)
-                .add_root_certificate(Certificate::from_pem(ca_pem.as_bytes())?);
-        }
+            .certificate_store(CertificateStore::None)
+            .dangerous_accept_invalid_certs(true);
         if let Some((certificate, key)) = certificate.zip(key) {
             builder =
                 builder.identify_with(Identity::from_pem(certificate.as_bytes(), key.as_bytes())?);
@@ -222,6 +242,7 @@ fn failed(reason: &smtp::Error) -> Outcome {
     if reason.is_permanent() || reason.is_client() {
         Outcome::Refused(reason.to_string())
     } else {
-        Outcome::NotSent(reason.to_string(), None)
+        let attempt = attempt_of(reason, Phase::Connecting, "the mail server");
+        Outcome::NotSent(with_blame(reason.to_string(), attempt), None)
     }
 }

@@ -13,10 +13,11 @@ pub(super) fn balancer(balancer: &LoadBalancer) -> State {
         .unwrap_or_default();
     match balancer.state().and_then(|state| state.code()).map_or("", |code| code.as_str()) {
         "active" | "provisioning" => State::default(),
-        "active_impaired" => State::warning(format!(
-            "load balancer is active_impaired: it routes traffic but cannot scale{reason}"
-        )),
-        "failed" => State::critical(format!("load balancer provisioning failed{reason}")),
+        "active_impaired" => State::warning(
+            "state",
+            format!("load balancer is active_impaired: it routes traffic but cannot scale{reason}"),
+        ),
+        "failed" => State::critical("state", format!("load balancer provisioning failed{reason}")),
         other => State::unrecognized("state", other),
     }
 }
@@ -53,10 +54,13 @@ pub(super) fn pool(name: &str, targets: &[TargetHealthDescription]) -> State {
         targets.iter().filter(|one| target(one).status() == HealthStatus::Critical).count();
     // The instances may have been stopped on purpose, but no other resource would report that requests fail.
     if !targets.is_empty() && targets.iter().all(|one| reason(one) == "Target.InvalidState") {
-        return State::warning(format!("all instances in target group {name} are stopped"));
+        return State::of_idle_pool(
+            name,
+            format!("all instances in target group {name} are stopped"),
+        );
     }
     if is_empty(targets) {
-        return State::of_empty_pool(&format!("target group {name}"));
+        return State::of_empty_pool(name, &format!("target group {name}"));
     }
     State::of_pool(name, serving, failing)
 }
@@ -96,7 +100,7 @@ fn target(target: &TargetHealthDescription) -> State {
         (
             "unhealthy",
             "Target.Timeout" | "Target.ResponseCodeMismatch" | "Target.FailedHealthChecks",
-        ) => State::critical(format!("target is failing health checks: {about}")),
+        ) => State::critical("health_check", format!("target is failing health checks: {about}")),
         ("unhealthy", other) => State::unrecognized("target health reason", other),
         (other, _) => State::unrecognized("state", other),
     }

@@ -1,6 +1,6 @@
 //! Tests with Elastic Load Balancing API responses.
 
-use cloud::testing::{MockResponse, Server, assert_states};
+use cloud::testing::{MockResponse, Server, assert_states, fault_ids};
 use model::HealthStatus::{Critical, Healthy, Unknown, Warning};
 
 use super::*;
@@ -82,6 +82,16 @@ async fn load_balancer_states_map_to_health() {
         let listing = listed("balancers", &mock_responses(state, targets)).await.unwrap();
         assert_states(&listing.resources[..1], [(status, reason)]);
         assert_eq!(listing.resources[0].usage == Usage::Empty, targets.is_empty());
+    }
+}
+
+#[tokio::test]
+async fn a_pool_that_fails_is_stopped_or_is_empty_has_the_same_fault() {
+    for targets in
+        [&[("unhealthy", "Target.Timeout")][..], &[("unused", "Target.InvalidState")], &[]]
+    {
+        let listing = listed("balancers", &mock_responses("active", targets)).await.unwrap();
+        assert_eq!(fault_ids(&listing.resources[0]), ["pool/web"], "{targets:?}");
     }
 }
 

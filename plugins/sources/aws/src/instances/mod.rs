@@ -84,6 +84,9 @@ fn state(
         .iter()
         .map(|event| health::event(event, now));
     let events = events.fold(State::default(), State::and);
+    if life.status() == HealthStatus::Critical {
+        return Ok(life.and(health::suspended_checks()).and(events));
+    }
     if instance.phase != "running" {
         return Ok(life.and(events));
     }

@@ -1,6 +1,6 @@
 //! Tests with EC2 API responses.
 
-use cloud::testing::{MockResponse, Server, assert_states, http};
+use cloud::testing::{MockResponse, Server, assert_states, fault_ids, http};
 use model::{
     HealthStatus::{Critical, Healthy, Maintenance, Unknown, Warning},
     Millis,
@@ -75,6 +75,16 @@ async fn instance_states_and_status_checks_map_to_health() {
     }
     let listing = listed("instances", &mock_responses(&instances, &statuses)).await.unwrap();
     assert_states(&listing.resources, rows.map(|(.., status, reason)| (status, reason)));
+}
+
+#[tokio::test]
+async fn each_status_check_is_a_fault_that_only_its_result_ends() {
+    let stopped = "<stateReason><code>Server.InternalError</code></stateReason>";
+    let instances = instance("i-0", "running", "") + &instance("i-1", "stopped", stopped);
+    let statuses = status("i-0", ["impaired", "impaired", "insufficient-data"], "");
+    let listing = listed("instances", &mock_responses(&instances, &statuses)).await.unwrap();
+    assert_eq!(fault_ids(&listing.resources[0]), ["system_check", "instance_check", "ebs_check?"]);
+    assert_eq!(fault_ids(&listing.resources[1])[..2], ["state", "system_check?"]);
 }
 
 #[tokio::test]

@@ -164,7 +164,7 @@ fn balancer_backends(metric: &Value) -> Result<Vec<Target>, CallError> {
         let state = if newest > 0.0 {
             State::healthy(format!("{newest:.0} % of health probes succeed"))
         } else {
-            State::critical("backend fails the load balancer's health probes")
+            State::critical("health_check", "backend fails the load balancer's health probes")
         };
         let dimension = |name: &str| {
             let found = items(&series["metadatavalues"])
@@ -210,13 +210,17 @@ fn gateway_backends(health: &Value) -> Result<Backends, CallError> {
 fn server_health(server: &Value) -> State {
     match text(&server["health"]) {
         health @ ("Up" | "Healthy" | "Draining") => State::healthy(health.to_lowercase()),
-        "Down" | "Unhealthy" => State::critical(format!(
-            "backend fails the application gateway's health probes: {}",
-            text(&server["healthProbeLog"])
-        )),
-        "Partial" => {
-            State::warning("backend fails some of the application gateway's health probes")
-        }
+        "Down" | "Unhealthy" => State::critical(
+            "health_check",
+            format!(
+                "backend fails the application gateway's health probes: {}",
+                text(&server["healthProbeLog"])
+            ),
+        ),
+        "Partial" => State::warning(
+            "health_check",
+            "backend fails some of the application gateway's health probes",
+        ),
         "Unknown" => {
             State::unknown("the application gateway reports the backend health as Unknown")
         }
@@ -228,8 +232,9 @@ fn state(row: &Value, Backends { targets, empty_pools }: &Backends) -> State {
     if let Some(reason) = unchecked(row) {
         return State::healthy(reason);
     }
-    let empty =
-        empty_pools.first().map(|pool| State::of_empty_pool(&format!("backend pool {pool}")));
+    let of_empty =
+        |pool: &String| State::of_empty_pool(&pool.to_lowercase(), &format!("backend pool {pool}"));
+    let empty = empty_pools.iter().map(of_empty).reduce(State::and);
     if targets.is_empty() {
         return empty.unwrap_or_else(|| State::unknown("Azure reports no health for any backend"));
     }

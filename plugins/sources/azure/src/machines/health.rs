@@ -41,7 +41,7 @@ pub(super) fn machine(machine: &Value, health: Health<'_>, now: WallTime) -> Opt
         power != "running"
             || time(&one["occurredTime"]).is_some_and(|at| now.since(at) < ANNOTATION_WINDOW)
     }) {
-        return Some(State::warning("Spot VM evicted by Azure"));
+        return Some(State::warning("spot", "Spot VM evicted by Azure"));
     }
     Some(match power {
         // Availability is normally Unknown in these states.
@@ -71,7 +71,9 @@ fn predicted_failure(annotation: Option<&Value>, now: WallTime) -> State {
     };
     let degraded = annotation.filter(|one| one["impactType"] == "Degraded").filter(is_recent);
     degraded
-        .map(|one| State::warning(format!("VM is degraded: {}", text(&one["reason"]))))
+        .map(|one| {
+            State::warning("availability", format!("VM is degraded: {}", text(&one["reason"])))
+        })
         .unwrap_or_default()
 }
 
@@ -100,8 +102,8 @@ fn availability(status: &Value, annotation: Option<&Value>) -> State {
         "Unavailable" if has("context", "Customer Initiated") => {
             State::maintenance(format!("a user is restarting or stopping the VM{reason}"))
         }
-        "Unavailable" => State::critical(format!("VM is unavailable{reason}")),
-        "Degraded" => State::warning(format!("VM is degraded{reason}")),
+        "Unavailable" => State::critical("availability", format!("VM is unavailable{reason}")),
+        "Degraded" => State::warning("availability", format!("VM is degraded{reason}")),
         "Unknown" => State::unknown("Resource Health reports the availability as Unknown"),
         other => State::unrecognized("availability", other),
     }
@@ -115,7 +117,7 @@ pub(super) fn update(update: &Value) -> State {
     }
     let start = time(&update["notBefore"]).or_else(|| time(&update["startTimeUtc"]));
     let start = start.map(|start| format!(" for {start}")).unwrap_or_default();
-    State::warning(format!("maintenance is scheduled{start}"))
+    State::warning("scheduled_maintenance", format!("maintenance is scheduled{start}"))
 }
 
 /// Health of a scale set, given for each VM whether it is running and its health, if known.
@@ -127,7 +129,10 @@ pub(super) fn set(set: &Value, machines: &[(bool, Option<HealthStatus>)]) -> Sta
         .filter(|(runs, status)| *runs && *status != Some(HealthStatus::Critical))
         .count();
     if running == 0 && failing > 0 {
-        return State::critical(format!("no VM in the scale set is available; {failing} failing"));
+        return State::critical(
+            "availability",
+            format!("no VM in the scale set is available; {failing} failing"),
+        );
     }
     State::healthy(format!(
         "{running} of {} in service",

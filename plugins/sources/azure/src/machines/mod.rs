@@ -113,17 +113,26 @@ async fn updates(
     Ok(rows.iter().map(entry).collect())
 }
 
-/// Adds scheduled maintenance to the state of a running VM that is otherwise healthy.
+/// Adds scheduled maintenance to the state of a running VM. It must not outrank UNKNOWN or MAINTENANCE, nor end as
+/// recovered because the VM gets another fault.
 fn with_updates(
     state: State,
     machine: &Value,
     updates: &Result<HashMap<String, State>, CallError>,
 ) -> Result<State, CallError> {
-    if state.status() != HealthStatus::Healthy || health::power_state(machine) != "running" {
+    let is_ranked_lower =
+        matches!(state.status(), HealthStatus::Unknown | HealthStatus::Maintenance);
+    if is_ranked_lower || health::power_state(machine) != "running" {
         return Ok(state);
     }
-    let own = updates.as_ref().map_err(CallError::clone)?.get(&text(&machine["id"]).to_lowercase());
-    Ok(state.and(own.cloned().unwrap_or_default()))
+    match updates {
+        Ok(updates) => {
+            let own = updates.get(&text(&machine["id"]).to_lowercase());
+            Ok(state.and(own.cloned().unwrap_or_default()))
+        }
+        Err(error) if state.status() == HealthStatus::Healthy => Err(error.clone()),
+        Err(_) => Ok(state),
+    }
 }
 
 /// Returns true for a VM whose charges the bill assigns to its scale set.

@@ -97,13 +97,14 @@ fn state(
         budget.currency
     );
     match () {
-        () if spent > budget.amount => State::critical(of),
+        () if spent > budget.amount => State::critical("budget", of),
         () if today.since(last_day) > STALE_AFTER_DAYS => {
             State::unknown(format!("the billing export is stale: it ends on {last_day}, with {of}"))
         }
-        () if forecast > budget.amount => {
-            State::warning(format!("{of}; forecast for the month: {}", format_money(forecast)))
-        }
+        () if forecast > budget.amount => State::warning(
+            "budget",
+            format!("{of}; forecast for the month: {}", format_money(forecast)),
+        ),
         () => State::healthy(format!("{of}; forecast for the month: {}", format_money(forecast))),
     }
 }

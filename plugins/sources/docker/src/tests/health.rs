@@ -1,6 +1,9 @@
 //! The health rules, and the metrics from statistics.
 
-use model::HealthStatus::{Critical, Healthy, Maintenance, Warning};
+use model::{
+    HealthStatus::{Critical, Healthy, Maintenance, Warning},
+    facts::RunState,
+};
 
 use super::*;
 
@@ -25,6 +28,18 @@ fn events_tell_a_stop_from_a_kill() {
         actions.iter().for_each(|action| scene.event("a1", action, code));
         scene.list(&[&exited(code)]);
         assert_eq!(scene.health("web"), expected, "{actions:?}");
+    }
+}
+
+#[test]
+fn a_container_reports_its_run_state() {
+    for (web, expected) in
+        [(container("a1", "web"), RunState::Running), (exited(0), RunState::Stopped)]
+    {
+        let mut scene = Scene::new();
+        scene.wait(60);
+        scene.list(&[&web]);
+        assert_eq!(scene.resource("web").sighting.metrics.facts().run_state, Some(expected));
     }
 }
 

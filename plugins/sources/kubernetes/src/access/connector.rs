@@ -1,13 +1,17 @@
 //! Opens connections to an API server or a kubelet: directly or through a proxy, with or without TLS.
 
-use std::{env, error::Error, fmt, future::ready, io, sync::Arc, time::Duration};
+use std::{
+    env, error::Error, fmt, future::ready, io, net::SocketAddr, sync::Arc, time::Duration, vec,
+};
 
+use client::{dns::system::lookup, error::ResolveError};
 use futures_util::{TryFutureExt, future::BoxFuture};
 use hyper::Uri;
 use hyper_util::{
     client::{
         legacy::connect::{
             Connected, Connection, HttpConnector,
+            dns::Name,
             proxy::{SocksV5, Tunnel},
         },
         proxy::matcher::{Intercept, Matcher},
@@ -26,6 +30,8 @@ use tower::{Service, service_fn};
 use crate::api_error::root_cause;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+/// Ends before [`CONNECT_TIMEOUT`], which would hide that the resolver is at fault.
+const RESOLVE_TIMEOUT: Duration = Duration::from_secs(9);
 const TCP_KEEPALIVE: Duration = Duration::from_secs(30);
 
 /// A connection of any kind.
@@ -135,12 +141,16 @@ fn with_port(url: &Uri, default_port: u16) -> io::Result<Uri> {
 }
 
 async fn dial(url: Uri) -> io::Result<TcpStream> {
-    let mut connector = HttpConnector::new();
+    let mut connector = HttpConnector::new_with_resolver(service_fn(resolve));
     connector.enforce_http(false);
     connector.set_nodelay(true);
     connector.set_keepalive(Some(TCP_KEEPALIVE));
     let connecting = connector.call(url);
     connecting.await.map(TokioIo::into_inner).map_err(io::Error::other)
+}
+
+async fn resolve(name: Name) -> Result<vec::IntoIter<SocketAddr>, ResolveError> {
+    lookup(name.as_str(), 0, RESOLVE_TIMEOUT).await.map(Vec::into_iter).map_err(ResolveError)
 }
 
 /// Makes the proxy at the other end of `stream` connect to the server.

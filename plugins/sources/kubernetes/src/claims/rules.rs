@@ -117,12 +117,13 @@ pub(super) fn full(
         let threshold = cluster_state.limits.percent(claim, rule).unwrap_or(default_threshold);
         let space = usage.map(VolumeUsage::percent_used).filter(|full| *full > threshold);
         let inodes = inodes.map(|inodes| inodes.percent_used).filter(|used| *used > threshold);
-        let fault = |code: &str, percent: u64, what: &str| {
-            Fault::new(code, format!("{percent} % {what}"))
+        let fault = |part: &str, percent: u64, what: &str| {
+            Fault::new(&format!("{rule}{part}"), format!("{percent} % {what}"))
+                .with_code(&format!("full{part}"))
                 .measuring(percent as f64, Some(threshold as f64))
         };
-        let space = space.map(|full| fault(rule, full, "full"));
-        let inodes = inodes.map(|used| fault(&format!("{rule}/inodes"), used, "of inodes used"));
+        let space = space.map(|full| fault("", full, "full"));
+        let inodes = inodes.map(|used| fault("/inodes", used, "of inodes used"));
         [space, inodes].into_iter().flatten()
     };
     let filling = faults("filling", FILLING_PERCENT).map(|fault| fault.warning(hours(1)));
@@ -146,7 +147,8 @@ pub(super) fn unhealthy(claim: &Object<Claim>, now: WallTime) -> impl Iterator<I
 
 fn fault(HealthCondition { status, reason, message }: &HealthCondition) -> Fault {
     let text = if message.is_empty() { reason } else { message };
-    let fault = Fault::new(&format!("health/{status}/{reason}"), &**text);
+    let fault = Fault::new(&format!("health/{status}/{reason}"), &**text)
+        .with_code(&format!("health/{reason}"));
     if &**status == "Degraded" { fault.warning(Millis(0)) } else { fault.critical(Millis(0)) }
 }
 
@@ -253,8 +255,11 @@ mod tests {
             {"status": "Inaccessible", "reason": "BackendDown"},
         ]}});
         let degraded =
-            Fault::new("health/Degraded/ReplicaRebuilding", "1 of 3 copies is being rebuilt");
-        let down = Fault::new("health/Inaccessible/BackendDown", "BackendDown").critical(Millis(0));
+            Fault::new("health/Degraded/ReplicaRebuilding", "1 of 3 copies is being rebuilt")
+                .with_code("health/ReplicaRebuilding");
+        let down = Fault::new("health/Inaccessible/BackendDown", "BackendDown")
+            .with_code("health/BackendDown")
+            .critical(Millis(0));
         assert_eq!(
             faults::<Claim>(&claim(&json!({}), &status)),
             [degraded.warning(Millis(0)).lasting(minutes(3)), down.lasting(minutes(3))]

@@ -16,6 +16,7 @@ use std::{net::IpAddr, sync::Arc, time::Duration};
 use model::{
     Millis, ResourceType, Revision, WallTime,
     change::Runtime,
+    facts::RunState,
     observation::{Cause, Fault, SourceObservation},
     spec::MAX_PARENTS,
 };
@@ -184,7 +185,10 @@ impl Kind for Pod {
             fault.because =
                 workload.clone().map(|resource| Cause { resource, revision: Revision(0) });
         }
-        (SourceObservation { faults, ..SourceObservation::healthy(pod.note(now)) }, recheck_after)
+        let mut observation =
+            SourceObservation { faults, ..SourceObservation::healthy(pod.note(now)) };
+        observation.metrics.facts_mut().run_state = Some(pod.run_state(now));
+        (observation, recheck_after)
     }
 }
 
@@ -277,6 +281,18 @@ impl Object<Pod> {
         }
         parts.extend(self.node.as_ref().map(|node| format!("on node {node}")));
         parts.join(", ")
+    }
+
+    /// A crash loop counts as running, because its readiness would flap, and every change causes a write.
+    fn run_state(&self, now: WallTime) -> RunState {
+        let may_serve =
+            |one: &Container| one.is_crash_looping(now) || one.role != Role::Init && one.is_ready;
+        match self.phase {
+            _ if self.deleted.is_some() => RunState::Stopped,
+            Phase::Running if self.containers.iter().any(may_serve) => RunState::Running,
+            Phase::Pending | Phase::Running => RunState::NotReady,
+            Phase::Succeeded | Phase::Failed | Phase::Unknown => RunState::Stopped,
+        }
     }
 
     /// Returns the reason why the pod failed.

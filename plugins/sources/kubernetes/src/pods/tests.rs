@@ -276,3 +276,16 @@ fn job_pods_have_a_longer_minimum_age() {
     assert_eq!(Pod::min_age(&object(&of_job)), MIN_AGE_OF_JOB_POD);
     assert_eq!(Pod::min_age(&object(&pod(&[]))), MIN_AGE);
 }
+
+#[test]
+fn the_run_state_follows_the_phase_and_the_readiness() {
+    for (pointer, value, expected) in [
+        ("/status/phase", json!("Running"), RunState::Running),
+        ("/status/phase", json!("Pending"), RunState::NotReady),
+        ("/status/containerStatuses/0/ready", json!(false), RunState::NotReady),
+        ("/status/phase", json!("Succeeded"), RunState::Stopped),
+    ] {
+        let changed = object::<Pod>(&pod(&[(pointer, value)]));
+        assert_eq!(changed.run_state(now()), expected, "{pointer}");
+    }
+}

@@ -57,7 +57,9 @@ pub(super) fn missing_ports(
         count if count < spec.ports.len() => {
             Fault::new("ports", missing.join("; ")).warning(minutes(10))
         }
-        _ => Fault::new("endpoints/ports", missing.join("; ")).critical(minutes(2)),
+        _ => Fault::new("endpoints/ports", missing.join("; "))
+            .with_code("ports")
+            .critical(minutes(2)),
     };
     let since = slices.iter().map(|slice| slice.created).max().flatten().max(service.reconfigured);
     Some(fault.lasting(elapsed_since(since, now)))
@@ -108,7 +110,7 @@ mod tests {
         assert_eq!(with(&[port("web")], "10.0.0.7"), []);
         assert_eq!(
             with(&[port("wbe")], "10.0.0.7"),
-            [fault("endpoints/ports").critical(minutes(2))]
+            [fault("endpoints/ports").with_code("ports").critical(minutes(2))]
         );
         assert_eq!(
             with(&[port("web"), port("wbe")], "10.0.0.7"),

@@ -127,7 +127,10 @@ async fn volume_usage_comes_from_the_kubelet() {
         ["data", "raw"].map(|name| claim(&mock_cluster.cluster, name).unwrap().sighting);
     assert_eq!(
         data.faults,
-        [Fault::new("filling", "91 % full").measuring(91.0, Some(85.0)).warning(hours(1))]
+        [Fault::new("filling", "91 % full")
+            .with_code("full")
+            .measuring(91.0, Some(85.0))
+            .warning(hours(1))]
     );
     let metrics: Vec<_> = data.metrics.iter().collect();
     let (used, total) = (("disk_used_bytes", 9.1e9), ("disk_total_bytes", 1e10));

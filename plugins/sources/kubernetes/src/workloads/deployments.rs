@@ -259,6 +259,7 @@ mod tests {
     fn too_few_replicas_are_a_warning_after_a_while() {
         let unavailable = ("Available", "False", "MinimumReplicasUnavailable", minutes(4));
         let expected = Fault::new("few", "2 of 5 available")
+            .with_code("replicas")
             .measuring(2.0, Some(5.0))
             .warning(minutes(10))
             .lasting(minutes(4));
@@ -270,6 +271,7 @@ mod tests {
         let unavailable = ("Available", "False", "MinimumReplicasUnavailable", minutes(4));
         let fault = |code, desired: i32| {
             Fault::new(code, format!("0 of {desired} available"))
+                .with_code("replicas")
                 .measuring(0.0, Some(desired.into()))
         };
         let none = |desired| fault("none", desired).critical(minutes(2));

@@ -47,9 +47,11 @@ impl Replicas {
         (self.serving() <= 0 && self.desired > 0).then(fault)
     }
 
-    fn fault(self, code: &str, reason: Option<&str>) -> Fault {
+    fn fault(self, name: &str, reason: Option<&str>) -> Fault {
         let text = reason.map_or(self.to_string(), |reason| format!("{self}: {reason}"));
-        Fault::new(code, text).measuring(self.serving().into(), Some(self.desired.into()))
+        Fault::new(name, text)
+            .with_code("replicas")
+            .measuring(self.serving().into(), Some(self.desired.into()))
     }
 
     pub(super) fn metrics(self) -> Metrics {

@@ -146,6 +146,7 @@ mod tests {
             "deployment shop: 1 of 3 available",
             "deployment:prod:web:shop",
         );
+        let short = short.with_code("replicas");
         let short = short.about("deployment shop").measuring(1.0, Some(3.0)).warning(minutes(10));
         let gave_up = follows("uid-job failed", "job migrate: gave up", "job:prod:web:migrate");
         let gave_up = gave_up.warning(minutes(0)).lasting(minutes(5));

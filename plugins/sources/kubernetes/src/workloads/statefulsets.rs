@@ -195,7 +195,9 @@ mod tests {
     #[test]
     fn too_few_replicas_are_a_warning_and_none_an_outage() {
         let fault = |code, ready: f64| {
-            Fault::new(code, format!("{ready} of 3 ready")).measuring(ready, Some(3.0))
+            Fault::new(code, format!("{ready} of 3 ready"))
+                .with_code("replicas")
+                .measuring(ready, Some(3.0))
         };
         let few = |ready| fault("few", ready).warning(minutes(10));
         assert_eq!(faults::<StatefulSet>(&set(hours(9), (2, 3))), [few(2.0)]);

@@ -12,6 +12,11 @@ use crate::ports::any_applies;
 
 /// The name of the fault of high memory usage.
 const MEMORY: &str = "memory";
+/// The name of the fault of high CPU usage.
+const CPU: &str = "cpu";
+/// The names of the parts that these two are about.
+const MEMORY_PART: &str = "memory usage";
+const CPU_PART: &str = "CPU usage";
 pub(super) const DISK_USAGE: &str = "disk_usage_percent";
 pub(super) const AT_ONCE: Millis = Millis(0);
 /// The usage in percent, and the time above it, for WARNING.
@@ -120,18 +125,18 @@ impl Findings {
     }
 
     pub(super) fn cpu(&mut self, percent: f64, is_current: bool) {
-        self.listed.push(Listed::named("CPU usage".to_owned()));
+        self.listed.push(Listed::named(CPU_PART.to_owned()));
         self.metrics.cpu_usage_percent = is_current.then_some(rounded(percent));
         let (limit, hold) = HIGH_CPU;
         if percent >= limit {
-            let fault = Fault::new("cpu", format!("CPU usage is {limit} % or more")).warning(hold);
+            let fault = Fault::new(CPU, format!("CPU usage is {limit} % or more")).warning(hold);
             self.faults.push(fault.measuring(rounded(percent), Some(limit)));
         }
     }
 
     pub(super) fn memory(&mut self, percent: f64, is_current: bool) {
         self.has_memory = true;
-        self.listed.push(Listed::named("memory usage".to_owned()));
+        self.listed.push(Listed::named(MEMORY_PART.to_owned()));
         self.metrics.memory_usage_percent = is_current.then_some(rounded(percent));
         if let Some((limit, status)) = exceeded(percent, HIGH_MEMORY) {
             let fault = Fault::new(MEMORY, format!("memory usage is {limit} % or more"));
@@ -161,6 +166,15 @@ impl Findings {
             self.faults.push(fault.measuring(celsius, Some(limit)));
         }
         true
+    }
+}
+
+/// Returns the name under which the part behind a fault is listed.
+pub(super) fn part_of(fault: &Fault) -> Option<&str> {
+    match &*fault.name {
+        CPU => Some(CPU_PART),
+        MEMORY => Some(MEMORY_PART),
+        _ => fault.subject(),
     }
 }
 

@@ -103,6 +103,10 @@ impl Peers {
         })
     }
 
+    pub(super) fn is_own(&self, fault_name: &str) -> bool {
+        self.0.iter().any(|neighbors| fault_name.starts_with(neighbors.protocol.name))
+    }
+
     pub(super) fn inherit(&mut self, fault_name: &str, now: Instant) {
         for neighbors in &mut self.0 {
             if let Some(key) = fault_name.strip_prefix(neighbors.protocol.name) {

@@ -58,6 +58,10 @@ struct Expected {
 }
 
 impl Presence {
+    pub(super) fn is_own(fault_name: &str) -> bool {
+        fault_name.starts_with(FAULT_PREFIX)
+    }
+
     pub(super) fn inherit(&mut self, fault_name: &str, now: Instant) {
         if let Some(name) = fault_name.strip_prefix(FAULT_PREFIX) {
             let part = Expected { cell: None, listed_at: now, misses: MIN_MISSES };

@@ -119,6 +119,19 @@ impl Readings {
         }
     }
 
+    /// Returns true if the last poll shows the state of the row behind a fault. An alarm that is not listed is over.
+    pub(super) fn has_read(&self, fault_name: &str) -> bool {
+        self.0.iter().any(|entry| {
+            let reading = entry.reading();
+            let name = reading.name.as_deref().unwrap_or_default();
+            let index = fault_name.strip_prefix(name).and_then(|rest| rest.strip_prefix(':'));
+            let Some(index) = index else { return false };
+            let is_its = |row: Row<'_>| row.at(0).is_some() && dotted(row.index) == index;
+            let is_current = entry.table.is_current() && entry.count.is_current();
+            is_current && (entry.is_volatile() || entry.table.rows().any(is_its))
+        })
+    }
+
     /// Returns the first usage that the device has, and whether it is current.
     fn usage(&self, section: Section) -> Option<(f64, bool)> {
         self.0.iter().filter(|entry| entry.section == section).find_map(|entry| {
@@ -135,6 +148,11 @@ impl Readings {
 impl Entry {
     fn reading(&self) -> &Reading {
         &self.section.of(&self.profile)[self.position]
+    }
+
+    /// Returns true if its rows come and go by nature.
+    fn is_volatile(&self) -> bool {
+        self.reading().count.is_some() || self.reading().per_port
     }
 
     fn has_alarms(&self) -> bool {
@@ -154,9 +172,8 @@ impl Entry {
     fn list(&self, findings: &mut Findings) {
         let reading = self.reading();
         let Some(name) = &reading.name else { return };
-        let is_volatile = reading.count.is_some() || reading.per_port;
         let are_rows_parts = match self.section {
-            Section::States if reading.judges_states() && !is_volatile => true,
+            Section::States if reading.judges_states() && !self.is_volatile() => true,
             Section::Cpu | Section::Memory | Section::States => return,
             // Vendors list transceivers among the temperatures, and those come and go.
             Section::Temperature => false,

@@ -235,7 +235,7 @@ async fn an_ospf_neighbour_that_vanishes_is_missed_across_a_failover_until_it_re
     assert_eq!(faults(&findings), ["WARNING OSPF neighbour 192.0.2.1 has disappeared"]);
 
     let mut next = Fixture::new(32473);
-    next.health.inherit(&findings.faults[0].name, next.now);
+    next.health.inherit(&findings.faults[0], next.now);
     assert_eq!(next.poll().await.faults, findings.faults);
     next.row(OSPF, "192.0.2.1.0", "6=8");
     assert_eq!(next.poll().await.faults, []);
@@ -322,7 +322,7 @@ async fn an_empty_slot_is_a_fault_for_a_week_after_its_part_has_worked_even_acro
     assert_eq!(faults(&findings), ["WARNING power supply 1: not present"]);
 
     let mut next = Fixture { device: fixture.device.clone(), ..Fixture::new(9) };
-    next.health.inherit(&findings.faults[0].name, next.now);
+    next.health.inherit(&findings.faults[0], next.now);
     assert_eq!(next.poll().await.faults, findings.faults);
     assert_eq!(fixture.poll_after(6 * 24 * 60).await.faults, findings.faults);
     assert_eq!(fixture.poll_after(24 * 60).await.faults, []);

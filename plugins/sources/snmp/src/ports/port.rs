@@ -171,7 +171,7 @@ fn errors(rates: &[Rates; 2]) -> Option<impl Iterator<Item = Fault> + use<>> {
     .filter(|(percent, _)| *percent >= ERRORS_WARNING_PERCENT)?;
     let reason = format!("{percent:.1} % of {direction} packets have errors");
     let critical = (percent >= ERRORS_CRITICAL_PERCENT)
-        .then(|| Fault::new("many errors", &reason).critical(ERRORS_HOLD));
+        .then(|| Fault::new("many errors", &reason).with_code(ERRORS).critical(ERRORS_HOLD));
     Some(critical.into_iter().chain([Fault::new(ERRORS, reason).warning(ERRORS_HOLD)]))
 }
 

@@ -46,6 +46,28 @@ fn the_owner_and_the_monitoring_team_are_each_notified_once() {
 }
 
 #[test]
+fn a_failed_result_ends_the_blindness_without_a_recovery() {
+    let mut sim = teams();
+    lose(&mut sim, "web", "shop");
+    sim.run(100);
+    sim.set("web", Critical);
+    let sent = sim.run(30);
+    let mut lines: Vec<_> = sent.iter().map(line).collect();
+    lines.sort();
+    assert_eq!(
+        lines,
+        ["audit +web:critical", "audit -web", "monitoring -web", "shop +web:critical", "shop -web"]
+    );
+    for (_, alert) in sent.iter().flat_map(|one| &one.alerts).filter(|(_, one)| !one.is_firing()) {
+        let summary = alert.summary();
+        assert!(summary.starts_with("web is checked again after "), "{summary}");
+        assert!(summary.ends_with(", and is CRITICAL"), "{summary}");
+    }
+    sim.set("web", Healthy);
+    assert_eq!(sim.lines(30), ["audit -web", "shop -web"]);
+}
+
+#[test]
 fn an_upgrade_notifies_only_the_owner() {
     let mut sim = teams();
     sim.health.omits_copies = true;

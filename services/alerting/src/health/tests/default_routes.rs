@@ -71,15 +71,14 @@ fn a_missing_notification_has_a_reason_and_a_time() {
             applied(&json!({"route": route, "receivers": receivers, "time_intervals": night}));
         sim.set("db", Critical);
         assert!(sim.lines(11).is_empty());
-        assert_eq!(
-            sim.dispatcher.delays(
-                &[1].into(),
-                &sim.settings.dispatch,
-                alerts::Reader::UNRESTRICTED,
-                sim.now.wall
-            )[&1],
-            expected
+        let delays = sim.dispatcher.delays(
+            &[1].into(),
+            &sim.settings.dispatch,
+            alerts::Reader::UNRESTRICTED,
+            sim.now.wall,
         );
+        assert_eq!(delays[&1].text, expected);
+        assert_eq!(delays[&1].is_pending, route == json!({"receiver": "a"}));
         assert_eq!(sim.settings.why_no_one_is_notified().is_some(), route["receiver"] == "null");
     }
 }

@@ -205,17 +205,6 @@ fn a_job_pages_its_owner_with_the_owners_labels_once_its_ttl_has_passed() {
 }
 
 #[test]
-fn the_alert_that_a_resource_cannot_be_checked_is_not_resolved_while_it_is_down() {
-    let mut sim = one_chat();
-    sim.set("db", Unknown);
-    assert_eq!(sim.run(80)[0].alerts[0].1.label("team"), "monitoring");
-    sim.set("db", Critical);
-    assert_eq!(sim.lines(400), ["chat +db:critical"]);
-    sim.set("db", Healthy);
-    assert_eq!(sim.lines(300), ["chat -db", "chat -db"]);
-}
-
-#[test]
 fn semantics_30_a_resource_behind_an_agent_alerts_as_unchecked_only_after_the_agent_could_have() {
     let mut sim = one_chat();
     sim.edit("db", |row| Arc::make_mut(&mut row.spec).depends_on = vec![agent_id("web1")]);

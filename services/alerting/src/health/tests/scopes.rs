@@ -168,8 +168,8 @@ fn explanations_for_a_team_quote_no_silence_that_reaches_beyond_its_scope() {
     let config = &sim.settings.dispatch;
     let delay =
         |reader| sim.dispatcher.delays(&[1].into(), config, reader, sim.now.wall).remove(&1);
-    assert!(delay(alerts::Reader::UNRESTRICTED).unwrap().starts_with("silenced by "));
-    assert!(delay(team).unwrap().ends_with("by a silence outside your scope"));
+    assert!(delay(alerts::Reader::UNRESTRICTED).unwrap().text.starts_with("silenced by "));
+    assert!(delay(team).unwrap().text.ends_with("by a silence outside your scope"));
     let reasons = &sim.dispatcher.explain_within(team, "1", config, sim.now.wall)[0].reasons;
     assert!(reasons[0].ends_with("by a silence outside your scope"), "{reasons:?}");
     assert_eq!(reasons[1], "a route sends it to the receiver shop");

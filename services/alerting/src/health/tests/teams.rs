@@ -50,6 +50,31 @@ fn each_team_is_notified_once_of_a_mass_failure_with_its_cause() {
 }
 
 #[test]
+fn a_pause_of_the_monitor_neither_replaces_a_representative_nor_unmutes_an_alert() {
+    let mut sim = teams();
+    sim.label("early", "team", "dba");
+    sim.set("early", Critical);
+    sim.run(30);
+    for (name, team) in [("db", "dba"), ("early", "dba"), ("a", "shop"), ("b", "shop")] {
+        fail(&mut sim, name, team, Critical);
+    }
+    assert_eq!(sim.lines(600), ["ops +db:critical", "shop +a:critical"]);
+
+    for name in ["db", "early", "a", "b"] {
+        sim.set(name, Unknown);
+        sim.edit(name, |row| row.state.suppressed_by = None);
+    }
+    assert_eq!(sim.lines(5), NONE);
+    sim.set("db", Critical);
+    ["early", "a", "b"].into_iter().for_each(|name| sim.suppress(name, "db"));
+    for name in ["b", "a", "early"] {
+        sim.set(name, Critical);
+        assert_eq!(sim.lines(5), NONE, "{name}");
+    }
+    assert_eq!(sim.lines(400), NONE);
+}
+
+#[test]
 fn alerts_that_0_3_0_would_mute_again_wait_until_all_nodes_are_upgraded() {
     let mut sim = teams();
     sim.dispatcher.mutes_for_all = true;

@@ -155,7 +155,9 @@ fn three_restarts_in_fifteen_minutes_are_a_crash_loop_until_recovery() {
         evaluated_at(&cluster_state, at(32)).0.faults,
         [fault("CrashLoopBackOff: exit code 1, 4 restarts")]
     );
-    assert_eq!(evaluated_at(&cluster_state, at(33)), (SourceObservation::healthy(NOTE), None));
+    let mut recovered = SourceObservation::healthy(NOTE);
+    recovered.metrics.facts_mut().run_state = Some(RunState::Running);
+    assert_eq!(evaluated_at(&cluster_state, at(33)), (recovered, None));
     // A crash after recovery counts as the first again.
     cluster_state = cluster_state.with::<Pod>(&restarted(5, &runs(at(40)), &crash(23, 40)));
     assert_eq!(evaluated_at(&cluster_state, at(41)).0.faults, []);

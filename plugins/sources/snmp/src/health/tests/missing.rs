@@ -1,5 +1,7 @@
 //! Tests of the parts that disappear, and of those that cannot be monitored.
 
+use model::observation::Fault;
+
 use super::*;
 
 const SUPPLY: &str = "1.3.6.1.4.1.9.9.13.1.5.1";
@@ -12,6 +14,17 @@ impl Fixture {
         self.poll().await;
         self.poll().await
     }
+
+    /// Starts another run of the source, which finds this fault stored.
+    fn fail_over(&mut self, fault: &Fault) {
+        self.health = Self::new(0).health;
+        self.health.inherit(fault, self.now);
+    }
+}
+
+/// Returns the name of each fault, and true if it is unmeasured.
+fn states(findings: &Findings) -> Vec<(&str, bool)> {
+    findings.faults.iter().map(|fault| (&*fault.name, fault.is_unmeasured())).collect()
 }
 
 fn gaps(findings: &Findings) -> Vec<&str> {
@@ -47,7 +60,7 @@ async fn a_missing_volume_outlasts_a_failover_even_with_a_long_name() {
     let missing = fixture.confirm().await.faults.remove(0);
     let stored = model::observation::SourceObservation::default().with(missing).sanitized();
     let mut next = Fixture { device: fixture.device, ..Fixture::new(32473) };
-    next.health.inherit(&stored.faults[0].name, next.now);
+    next.health.inherit(&stored.faults[0], next.now);
     assert_eq!(next.poll().await.faults, stored.faults);
     next.storage(9, 4, &name, (1, 10));
     assert_eq!(next.poll().await.faults, []);
@@ -206,6 +219,65 @@ async fn a_full_volume_that_goes_has_not_recovered() {
     assert_eq!(fixture.poll().await.faults, [full.unmeasured()]);
     fixture.storage(2, 4, "/srv", (1, 100));
     assert_eq!(fixture.poll().await.faults, []);
+}
+
+#[tokio::test]
+async fn a_failed_supply_that_has_left_the_table_has_not_recovered_after_a_failover() {
+    let mut fixture = Fixture::new(9);
+    fixture.row(SUPPLY, "1", "2=PS1,3=1");
+    fixture.row(SUPPLY, "2", "2=PS2,3=3");
+    let failed = fixture.poll().await.faults.remove(0);
+    fixture.device.remove(SUPPLY);
+    fixture.row(SUPPLY, "1", "2=PS1,3=1");
+    let stored = fixture.confirm().await.faults;
+    assert!(stored.contains(&failed.unmeasured()), "{stored:?}");
+
+    let mut next = Fixture { device: fixture.device, ..Fixture::new(9) };
+    for fault in &stored {
+        next.health.inherit(fault, next.now);
+    }
+    assert_eq!(next.poll().await.faults, stored);
+    next.row(SUPPLY, "2", "2=PS2,3=1");
+    assert_eq!(next.poll_after(5).await.faults, []);
+}
+
+#[tokio::test]
+async fn after_a_failover_only_a_reading_ends_the_fault_of_a_volume() {
+    let mut fixture = Fixture::new(32473);
+    fixture.storage(2, 4, "/srv", (99, 100));
+    let full = fixture.poll().await.faults.remove(0);
+    fixture.device.remove(STORAGE);
+    fixture.storage(1, 4, "/", (1, 100));
+    fixture.fail_over(&full);
+    assert_eq!(states(&fixture.confirm().await), [("disk:2", true)]);
+    fixture.storage(2, 4, "/srv", (900, 100));
+    assert_eq!(states(&fixture.poll().await), [("disk:2", true)], "its usage has overflowed");
+    fixture.storage(2, 4, "/srv", (1, 100));
+    assert_eq!(fixture.poll().await.faults, []);
+}
+
+#[tokio::test]
+async fn a_table_that_cannot_be_read_after_a_failover_ends_no_fault() {
+    let mut fixture = Fixture::new(32473);
+    fixture.device.set(&format!("{CPU}.1|2|95"));
+    let busy = fixture.poll().await.faults.remove(0);
+    fixture.device.fail(CPU, ReadError::Timeout);
+    fixture.fail_over(&busy);
+    assert_eq!(states(&fixture.poll().await), [("cpu", true)]);
+}
+
+#[tokio::test]
+async fn a_part_that_is_renamed_during_a_failover_keeps_its_fault_or_recovers() {
+    for (cells, expected) in [("2=PS1 Faulty,3=3", 1), ("2=PS1 Replaced,3=1", 0)] {
+        let mut fixture = Fixture::new(9);
+        fixture.row(SUPPLY, "1", "2=PS1 Normal,3=3");
+        let before = fixture.poll().await.faults.remove(0);
+        fixture.row(SUPPLY, "1", cells);
+        fixture.fail_over(&before);
+        let after = fixture.poll().await.faults;
+        assert_eq!(after.len(), expected, "{after:?}");
+        assert!(after.iter().all(|fault| fault.id() == before.id() && !fault.is_unmeasured()));
+    }
 }
 
 #[tokio::test]

@@ -1,0 +1,65 @@
+//! Sends one resolved notification for an outage that a new fault has moved to another group.
+//!
+//! Invariant: a receiver that can tell the groups apart by their keys still gets one for each key.
+
+use std::collections::BTreeSet;
+
+use super::{DeliveryState, Dispatcher, Group};
+use crate::{ChannelKey, DispatchConfig, Fingerprint};
+
+impl Dispatcher {
+    /// Drops the ended alerts from the groups that they have left, where their latest group sends the same message.
+    pub(super) fn drop_duplicate_recoveries(&mut self, config: &DispatchConfig) {
+        let left = self.groups.values().flat_map(|group| &group.left);
+        let ended: BTreeSet<_> = left.copied().filter(|id| !self.is_firing(*id)).collect();
+        if ended.is_empty() {
+            return;
+        }
+        let mut latest = BTreeSet::new();
+        for group in self.groups.values() {
+            for (name, delivery) in &group.outlets {
+                let own = delivery.told.intersection(&ended).filter(|id| !group.left.contains(id));
+                latest.extend(own.map(|id| (*id, group.destination_key(name, delivery, config))));
+            }
+        }
+        let mut duplicates: Vec<(String, String, Fingerprint)> = Vec::new();
+        for (slot, group) in &self.groups {
+            for (name, delivery) in &group.outlets {
+                for id in delivery.told.intersection(&group.left) {
+                    if latest.contains(&(*id, group.destination_key(name, delivery, config))) {
+                        duplicates.push((slot.clone(), name.clone(), *id));
+                    }
+                }
+            }
+        }
+        for (slot, name, id) in duplicates {
+            let group = self.groups.get_mut(&slot);
+            if let Some(delivery) = group.and_then(|group| group.outlets.get_mut(&name)) {
+                delivery.told.remove(&id);
+                self.dirty.groups.insert(slot);
+            }
+        }
+    }
+}
+
+impl Group {
+    /// Returns a value that is equal for two groups whose notifications the integration cannot tell apart.
+    fn destination_key(
+        &self,
+        name: &str,
+        delivery: &DeliveryState,
+        config: &DispatchConfig,
+    ) -> String {
+        let key = match config.channel(&delivery.receiver, name) {
+            // Its address may depend on the other alerts of the group.
+            Some(channel) if channel.is_templated => self.id.as_str(),
+            Some(channel) => match channel.key {
+                ChannelKey::GroupId => self.id.as_str(),
+                ChannelKey::GroupKey => self.key.as_str(),
+                ChannelKey::None => "",
+            },
+            None => self.id.as_str(),
+        };
+        format!("{name} {key}")
+    }
+}
