@@ -235,7 +235,12 @@ impl Rules<'_> {
             TERMINATED => " (SIGTERM)".to_owned(),
             _ => String::new(),
         };
-        failed("exit", format!("exited with code {}{cause}", self.exit_code()))
+        let mut observation =
+            failed("exit", format!("exited with code {}{cause}", self.exit_code()));
+        // It would otherwise recover, and the container would be HEALTHY until the exit counts.
+        let unhealthy = || Fault::new("unhealthy", "the health check failed").unmeasured();
+        observation.faults.extend(self.was_unhealthy().then(unhealthy));
+        observation
     }
 
     fn running(&self) -> SourceObservation {

@@ -32,6 +32,20 @@ fn events_tell_a_stop_from_a_kill() {
 }
 
 #[test]
+fn a_crash_does_not_end_the_fault_of_a_health_check() {
+    for (health, expected) in [("unhealthy", vec!["unhealthy"]), ("healthy", vec![])] {
+        let mut scene = Scene::new();
+        scene.wait(60);
+        scene.event("a1", &format!("health_status: {health}"), 0);
+        scene.event("a1", "die", 3);
+        scene.list(&[&exited(3)]);
+        let faults = scene.resource("web").sighting.faults.iter();
+        let unmeasured = faults.filter(|fault| fault.is_unmeasured()).map(|fault| fault.id().0);
+        assert_eq!(unmeasured.collect::<Vec<_>>(), expected);
+    }
+}
+
+#[test]
 fn a_container_reports_its_run_state() {
     for (web, expected) in
         [(container("a1", "web"), RunState::Running), (exited(0), RunState::Stopped)]
