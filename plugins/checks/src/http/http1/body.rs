@@ -50,9 +50,12 @@ impl BodyReader {
             (false, true) => Framing::ChunkStart,
             (false, false) => content_length(headers)?.map_or(Framing::UntilClose, Framing::Length),
         };
-        headers.remove(CONTENT_LENGTH);
-        if let Framing::Length(length) = framing {
-            headers.insert(CONTENT_LENGTH, length.into());
+        // In a response to HEAD, it is the size of the body that GET would return.
+        if method != Method::HEAD {
+            headers.remove(CONTENT_LENGTH);
+            if let Framing::Length(length) = framing {
+                headers.insert(CONTENT_LENGTH, length.into());
+            }
         }
         Ok(Self { reader, framing })
     }
