@@ -21,6 +21,7 @@ pub mod details;
 pub mod diagnosis;
 pub mod event;
 pub mod facts;
+pub mod failover;
 pub mod fault;
 #[doc(hidden)]
 pub mod fuzzing;

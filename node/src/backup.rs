@@ -190,7 +190,7 @@ impl Scheduler {
                 continue;
             }
             record.target = Some(target);
-            record.begin(self.node_name(), now);
+            record.begin(self.node.shards.node_name(self.node.shards.node_id()), now);
             self.save(term, &record).await?;
             match self.attempt(term, &settings, &mut record).await {
                 Ok(saved) => {
@@ -263,12 +263,6 @@ impl Scheduler {
 
     async fn save(&self, term: Term, record: &Record) -> Result<(), ProposeError> {
         store::write_in_term(&self.node.shards, term, vec![RECORD.put("", record)]).await.map(drop)
-    }
-
-    fn node_name(&self) -> String {
-        let id = self.node.shards.node_id();
-        let own = self.node.shards.nodes().into_iter().find(|(other, _)| *other == id);
-        own.map_or_else(|| id.to_string(), |(_, record)| record.facts.name)
     }
 }
 

@@ -142,6 +142,13 @@ impl Shards {
         self.manager.on_reconnect(node);
     }
 
+    /// Returns a node's name, or its id if the local replica of `meta` does not have the node.
+    #[must_use]
+    pub fn node_name(&self, node: NodeId) -> String {
+        let state = self.groups().meta().replica.state.read();
+        state.nodes.get(&node).map_or_else(|| node.to_string(), |record| record.facts.name.clone())
+    }
+
     /// The member of the cluster with this name.
     #[must_use]
     pub fn node_named(&self, name: &str) -> Option<NodeId> {

@@ -229,9 +229,7 @@ impl Shared {
     }
 
     fn node_name(&self) -> String {
-        let (id, nodes) = (self.shards.node_id(), self.shards.nodes());
-        let record = nodes.iter().find(|(other, _)| *other == id);
-        record.map_or_else(|| id.to_string(), |(_, record)| record.facts.name.clone())
+        self.shards.node_name(self.shards.node_id())
     }
 
     /// Runs an expensive read of the kv store or the shards on a blocking thread.

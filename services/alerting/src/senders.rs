@@ -14,7 +14,10 @@ use alerts::Outcome;
 pub(crate) use lease::Lease;
 use lease::deadline;
 pub(crate) use message::Message;
-use model::NodeId;
+use model::{
+    NodeId,
+    failover::{by_reason, in_turn},
+};
 use parking_lot::Mutex;
 pub(crate) use peer::{MAX_PEER_SENDS, register};
 use receivers::Delivery;
@@ -70,8 +73,8 @@ impl Senders {
         let preferred = self.0.lock().get(destination).copied();
         let first = nodes.iter().position(|(id, _)| Some(*id) == preferred).unwrap_or(0);
         let mut failures = Vec::new();
-        for index in (first..nodes.len()).chain(0..first) {
-            let (node, name) = &nodes[index];
+        let mut is_rejected_by_all = true;
+        for (index, (node, name)) in in_turn(nodes.iter().enumerate(), first) {
             let delivery = match send(*node).await {
                 Ok(delivery) => delivery,
                 Err(Skipped::Deposed) => {
@@ -94,9 +97,14 @@ impl Senders {
             if !tries_next || nodes.len() == 1 {
                 return outcome;
             }
-            failures.push((name.as_str(), outcome));
+            is_rejected_by_all &= matches!(outcome, Outcome::Refused(_));
+            if let Outcome::NotSent(reason, _) | Outcome::Refused(reason) = outcome {
+                failures.push((name.clone(), reason));
+            }
         }
-        combine(&failures)
+        failures.sort_by(|(_, one), (_, other)| one.cmp(other));
+        let reason = by_reason(&failures);
+        if is_rejected_by_all { Outcome::Refused(reason) } else { Outcome::NotSent(reason, None) }
     }
 
     fn prefer(&self, destination: &str, node: NodeId) {
@@ -105,23 +113,5 @@ impl Senders {
             preferred.clear();
         }
         preferred.insert(destination.to_owned(), node);
-    }
-}
-
-/// Lists each error with the nodes that got it. The message counts as rejected only if it was for every node.
-fn combine(failures: &[(&str, Outcome)]) -> Outcome {
-    let mut by_reason: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
-    for (node, outcome) in failures {
-        if let Outcome::NotSent(reason, _) | Outcome::Refused(reason) = outcome {
-            by_reason.entry(reason).or_default().push(node);
-        }
-    }
-    let reasons =
-        by_reason.iter().map(|(reason, nodes)| format!("{reason} (from {})", nodes.join(", ")));
-    let reason = reasons.collect::<Vec<_>>().join("; ");
-    if failures.iter().all(|(_, outcome)| matches!(outcome, Outcome::Refused(_))) {
-        Outcome::Refused(reason)
-    } else {
-        Outcome::NotSent(reason, None)
     }
 }

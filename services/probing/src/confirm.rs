@@ -15,6 +15,7 @@ use kit::{Probe, ProbeResult};
 use model::{
     NodeId, ResourceId,
     attempt::{Attempt, Side},
+    failover::in_turn,
 };
 use pager::NodeProblem;
 use parking_lot::Mutex;
@@ -120,10 +121,7 @@ impl ConfirmedProbe {
             State::Reached => Vec::new(),
             State::Suspect => self.peers.others(),
             State::Moved(place) => vec![place.clone()],
-            State::Down { turn, .. } => {
-                let others = self.peers.others();
-                Vec::from_iter(turn.checked_rem(others.len()).map(|index| others[index].clone()))
-            }
+            State::Down { turn, .. } => in_turn(self.peers.others(), *turn).take(1).collect(),
         }
     }
 

@@ -10,6 +10,7 @@ use futures_util::future::{BoxFuture, FutureExt};
 use kit::{Probe, ProbeResult};
 use model::{
     Kinds, Metrics, NodeId, Outcome, ResourceId, ResourceSpec,
+    failover::MAX_PEERS,
     ids::{Generation, Incarnation},
     outcome::{MAX_REASON, sanitize},
 };
@@ -28,8 +29,6 @@ use crate::{
 static PEER_CHECK: PeerCall<Request, ProbeResult> = PeerCall::json("peer-check");
 /// The time allowed for a request and its response in transit, also through a relay.
 pub(crate) const TRANSIT_ALLOWANCE: Duration = Duration::from_secs(1);
-/// Bounds the extra load on a target that no node reaches.
-const MAX_PEERS: usize = 4;
 
 /// A node that can run a check.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -14,9 +14,10 @@ use actors::Pool;
 use futures_util::future::{BoxFuture, FutureExt};
 use kit::{Probe, ProbeResult, Probes};
 use model::{
-    Miss, NodeId, ResourceId, ResourceSpec,
+    Miss, ResourceId, ResourceSpec,
     decode::Problems,
     details::Details,
+    failover::in_turn,
     outcome::sanitize,
     spec::{Defaults, Origin, SpecDecoder},
 };
@@ -79,30 +80,25 @@ impl RegionProbe {
         // A second node only gets the rest of the timeout. With much less than the full timeout, a healthy target could
         // fail.
         let latest = Instant::now() + deadline.saturating_duration_since(Instant::now()) / 10;
-        for _ in &nodes {
-            let index = self.first.load(Relaxed);
+        let request = json!({ DECLARED: self.spec.to_json() });
+        for node in in_turn(nodes, self.first.load(Relaxed)) {
             let within = deadline.saturating_duration_since(Instant::now());
-            match self.call_one(nodes[index % nodes.len()], within).await {
-                // A node that keeps stalling would hide a target that hangs.
-                Some(missed @ ProbeResult::Missed { reason: Miss::Overload, .. }) => {
-                    self.first.store(index.wrapping_add(1), Relaxed);
-                    return Ok(missed);
+            let call =
+                CHECK.call_with_transit(&self.shards, node, &request, within, TRANSIT_ALLOWANCE);
+            if let Ok(result) = call.await {
+                // A node that keeps stalling, or cannot read the credentials, would hide an outage.
+                if let ProbeResult::Missed { reason: Miss::Overload | Miss::Secret, .. } = result {
+                    self.first.fetch_add(1, Relaxed);
                 }
-                Some(result) => return Ok(result),
-                None => self.first.store(index.wrapping_add(1), Relaxed),
+                return Ok(from_peer(result));
             }
+            self.first.fetch_add(1, Relaxed);
             if Instant::now() >= latest {
                 break;
             }
         }
         // Omit the individual errors: they change with every check, and each change would notify users.
         Err(format!("no node of region {} is reachable", self.region))
-    }
-
-    async fn call_one(&self, node: NodeId, within: Duration) -> Option<ProbeResult> {
-        let request = json!({ DECLARED: self.spec.to_json() });
-        let call = CHECK.call_with_transit(&self.shards, node, &request, within, TRANSIT_ALLOWANCE);
-        call.await.ok().map(from_peer)
     }
 }
 

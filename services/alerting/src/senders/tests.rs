@@ -56,7 +56,9 @@ async fn a_receiver_that_may_have_been_reached_gets_one_request_per_attempt() {
 async fn the_error_names_each_node_and_a_rejected_peer_does_not_delay_the_retry() {
     let outcome_of =
         |id| if id == 3 { Outcome::Refused("HTTP 404".to_owned()) } else { not_sent("no route") };
-    let (outcome, _) = attempt(&Senders::default(), outcome_of).await;
+    let senders = Senders::default();
+    senders.prefer("ops", NodeId(4));
+    let (outcome, _) = attempt(&senders, outcome_of).await;
     assert_eq!(outcome, not_sent("HTTP 404 (from n3); no route (from n1, n4, n5)"));
 }
 

@@ -15,9 +15,9 @@ pub(super) const STAGGER: Duration = Duration::from_millis(250);
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Outcome<T> {
     /// A node has a response or a final failure.
-    Reached(NodeId, Result<T, String>),
-    /// The reason of each node.
-    Unreachable(Vec<(NodeId, String)>),
+    Reached(NodeId, Result<T, Failure>),
+    /// The failure of each node, in the order in which they ended.
+    Unreachable(Vec<(NodeId, Failure)>),
 }
 
 /// The second attempt starts when the first fails, or when `head_start` completes.
@@ -40,9 +40,8 @@ pub(super) async fn race<'a, T>(
         tokio::select! {
             biased;
             Some((node, result)) = running.next() => match result {
-                Ok(response) => return Outcome::Reached(node, Ok(response)),
-                Err(Failure::Final(reason)) => return Outcome::Reached(node, Err(reason)),
-                Err(Failure::Unreachable(reason, _)) => reasons.push((node, reason)),
+                Err(failure @ Failure::Unreachable(..)) => reasons.push((node, failure)),
+                Ok(_) | Err(Failure::Final(_)) => return Outcome::Reached(node, result),
             },
             () = head_start => {}
         }
@@ -84,7 +83,7 @@ mod tests {
         assert_eq!(slow, (Outcome::Reached(NodeId(1), Ok(())), vec![0]));
         let error = |_| Err(Failure::Final("500".to_owned()));
         let failing = run(Overlap::AfterFailure, pending().boxed(), error).await;
-        assert_eq!(failing, (Outcome::Reached(NodeId(1), Err("500".to_owned())), vec![0]));
+        assert_eq!(failing, (Outcome::Reached(NodeId(1), error(NodeId(1))), vec![0]));
     }
 
     #[tokio::test(start_paused = true)]

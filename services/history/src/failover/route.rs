@@ -2,13 +2,13 @@
 
 use std::{future::pending, sync::Arc, time::Duration};
 
-use futures_util::{FutureExt, TryFutureExt};
+use futures_util::FutureExt;
 use model::{
     NodeId,
-    attempt::{Attempt, Side},
+    attempt::Side,
+    failover::{MAX_PEERS, by_reason, in_turn},
 };
 use parking_lot::Mutex;
-use raft::NodeRecord;
 use tokio::time::sleep;
 use tokio_util::task::AbortOnDropHandle;
 use tracing::debug;
@@ -20,8 +20,6 @@ use super::{
 };
 use crate::{Problem, Shared};
 
-/// Maximum number of nodes that try one request.
-const MAX_ATTEMPTS: usize = 5;
 const PROBE_INTERVAL: Duration = Duration::from_secs(15);
 /// Time without a response before the probe of [`Overlap::AfterFailedProbe`].
 const PROBE_DELAY: Duration = Duration::from_secs(2);
@@ -85,19 +83,15 @@ impl Route {
         }
         let nodes = self.0.lock().candidates(me, peers, R::OVERLAP);
         let head_start = self.head_start(shared, nodes[0], request).boxed();
-        let failed = Mutex::new(Vec::new());
-        let record = |failure: &Failure| failed.lock().extend(failure.attempt());
-        let attempt = |node| send_from(shared, node, request).inspect_err(record).boxed();
+        let attempt = |node| send_from(shared, node, request).boxed();
         match race(&nodes, R::OVERLAP, head_start, attempt).await {
             Outcome::Reached(node, result) => {
                 self.move_to(shared, node, request);
                 result.map_err(SendError::from)
             }
-            Outcome::Unreachable(reasons) => {
+            Outcome::Unreachable(failures) => {
                 self.0.lock().record_failure();
-                let attempt =
-                    failed.lock().iter().copied().min_by_key(|one| one.side() == Side::Own);
-                Err(unreachable(me, reasons, attempt, &shared.shards.nodes()))
+                Err(unreachable(me, failures, |node| shared.shards.node_name(node)))
             }
         }
     }
@@ -131,7 +125,7 @@ impl Route {
 }
 
 impl State {
-    /// Returns the nodes to try, in order. There must be a peer.
+    /// Returns the nodes to try, in order.
     fn candidates(&mut self, me: NodeId, peers: Vec<NodeId>, overlap: Overlap) -> Vec<NodeId> {
         if matches!(self, Self::Moved { probing, .. } if probing.is_finished()) {
             *self = Self::Direct;
@@ -143,12 +137,11 @@ impl State {
             // gets both peers of a cluster of three.
             Self::Down { requests } => {
                 let count = if overlap == Overlap::AfterFailedProbe { 2 } else { 1 };
-                let in_turn = peers.iter().copied().cycle().skip(requests % peers.len());
-                return [me].into_iter().chain(in_turn.take(peers.len().min(count))).collect();
+                return [me].into_iter().chain(in_turn(peers, requests).take(count)).collect();
             }
         };
         let others = [me].into_iter().chain(peers).filter(|node| *node != first);
-        [first].into_iter().chain(others).take(MAX_ATTEMPTS).collect()
+        [first].into_iter().chain(others.take(MAX_PEERS)).collect()
     }
 
     fn record_failure(&mut self) {
@@ -178,22 +171,16 @@ async fn probe_until_reachable<R: Outbound>(shared: Arc<Shared>, probe: R) {
 /// Builds the error that lists each distinct reason with its nodes, this node's first.
 fn unreachable(
     me: NodeId,
-    mut reasons: Vec<(NodeId, String)>,
-    attempt: Option<Attempt>,
-    members: &[(NodeId, NodeRecord)],
+    mut failures: Vec<(NodeId, Failure)>,
+    name: impl Fn(NodeId) -> String,
 ) -> SendError {
-    let name = |node: NodeId| {
-        let member = members.iter().find(|(other, _)| *other == node);
-        member.map_or_else(|| node.to_string(), |(_, record)| record.facts.name.clone())
-    };
-    reasons.sort_by_key(|(node, _)| (*node != me, *node));
-    let parts = reasons.chunk_by(|(_, one), (_, other)| one == other).map(|same| {
-        let names: Vec<_> = same.iter().map(|(node, _)| name(*node)).collect();
-        let (_, reason) = &same[0];
-        format!("{reason} (from {})", names.join(", "))
-    });
+    let attempts = failures.iter().filter_map(|(_, failure)| failure.attempt());
+    let attempt = attempts.min_by_key(|one| one.side() == Side::Own);
+    failures.sort_by_key(|(node, _)| (*node != me, *node));
+    let reasons: Vec<_> =
+        failures.iter().map(|(node, failure)| (name(*node), failure.to_string())).collect();
     SendError {
-        failure: Failure::Unreachable(parts.collect::<Vec<_>>().join("; "), attempt),
+        failure: Failure::Unreachable(by_reason(&reasons), attempt),
         own_reason: reasons.first().map(|(_, reason)| reason.clone()).unwrap_or_default(),
     }
 }
@@ -216,12 +203,13 @@ mod tests {
     }
 
     #[test]
-    fn this_nodes_reason_is_complete_whatever_it_contains() {
+    fn this_nodes_reason_is_first_and_complete_and_each_reason_is_listed_once() {
         let own = "HTTP 502 (from the proxy)";
-        let reasons = vec![(NodeId(1), "timed out".to_owned()), (NodeId(2), own.to_owned())];
-        let error = unreachable(NodeId(2), reasons, None, &[]);
+        let failures = [(1, "timed out"), (2, own), (3, own)]
+            .map(|(node, reason)| (NodeId(node), Failure::unreachable(reason.to_owned())));
+        let error = unreachable(NodeId(2), failures.into(), |node| node.to_string());
         assert_eq!(error.own_reason, own);
-        assert_eq!(error.to_string(), format!("{own} (from 2); timed out (from 1)"));
+        assert_eq!(error.to_string(), format!("{own} (from 2, 3); timed out (from 1)"));
     }
 
     #[test]

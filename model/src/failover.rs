@@ -1,0 +1,30 @@
+//! The parts shared by all work that moves to a peer when this node cannot do it.
+
+use std::{collections::BTreeSet, vec};
+
+/// The number of peers that repeat a check or a request. Bounds the extra load on a target that no node reaches.
+pub const MAX_PEERS: usize = 4;
+
+/// Returns each node once, starting at the index `turn`, which wraps around.
+pub fn in_turn<T>(nodes: impl IntoIterator<Item = T>, turn: usize) -> vec::IntoIter<T> {
+    let mut nodes = Vec::from_iter(nodes);
+    let first = turn.checked_rem(nodes.len()).unwrap_or(0);
+    nodes.rotate_left(first);
+    nodes.into_iter()
+}
+
+/// Lists each distinct reason with the nodes that got it, from pairs of a node's name and its reason.
+///
+/// The names are sorted, so that the text does not depend on which node tried first.
+#[must_use]
+pub fn by_reason(failures: &[(String, String)]) -> String {
+    let mut seen = BTreeSet::new();
+    let mut parts = Vec::new();
+    for (_, reason) in failures.iter().filter(|(_, reason)| seen.insert(reason.clone())) {
+        let same = failures.iter().filter(|(_, other)| other == reason);
+        let mut names: Vec<&str> = same.map(|(name, _)| name.as_str()).collect();
+        names.sort_unstable();
+        parts.push(format!("{reason} (from {})", names.join(", ")));
+    }
+    parts.join("; ")
+}
