@@ -33,6 +33,8 @@ class Fault:
     repair: Step
     # A root cause suppresses only for its own receivers, so another team that depends on it gets a page too.
     dependent_page: Page | None = None
+    # The page that a maintenance window prevents.
+    muted_page: Page | None = None
 
 
 class Company:
@@ -105,4 +107,4 @@ class Company:
             fault.repair()
             self.cluster.cli("maintenance", "end", resource)
 
-        return Fault(title, None, inject, repair)
+        return Fault(title, None, inject, repair, muted_page=fault.page)

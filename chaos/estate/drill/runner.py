@@ -52,7 +52,7 @@ class Drill:
     def inject(self, name: str) -> Outage:
         fault = self.company.faults[name]
         announce(fault.title)
-        self.outages.append(outage := Outage(name, fault.page, time.time()))
+        self.outages.append(outage := Outage(name, fault.page, time.time(), muted=fault.muted_page))
         if fault.dependent_page:
             self.outages.append(Outage(name, fault.dependent_page, outage.start))
         with self.step(name):
@@ -105,7 +105,7 @@ class Drill:
         fault = FAULTS[plan.fault]
         node = [self.leader, *others(self.leader)][ROLES.index(plan.role)]
         announce(f"Fault of the monitor: {plan.fault} at {node}")
-        self.disruptions.append(disruption := Disruption(fault, plan.seconds >= LONG_SECONDS, time.time()))
+        self.disruptions.append(disruption := Disruption(fault, node, plan.seconds >= LONG_SECONDS, time.time()))
         # A thread, because restarts and reloads take their time.
         with ThreadPoolExecutor() as pool:
             outages = pool.submit(meanwhile)

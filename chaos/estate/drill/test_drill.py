@@ -38,7 +38,7 @@ RECOVERY = resolved(310, "shop is back up")
 
 def judge(*messages: Message, fault: str = "", seconds: float = 100, now: float = math.inf) -> dict[Count, int]:
     outage = Outage("site", Page("shop", "shop is", "503"), start=5, repaired=300)
-    disruptions = [Disruption(FAULTS[fault], seconds >= rounds.LONG_SECONDS, 0, seconds)] if fault else []
+    disruptions = [Disruption(FAULTS[fault], "n2", seconds >= rounds.LONG_SECONDS, 0, seconds)] if fault else []
     verdict = Verdict(sorted(messages, key=lambda message: message.at), [outage], disruptions)
     return Counter(finding.count for finding in verdict.findings(now))
 
@@ -101,13 +101,47 @@ class Pages(unittest.TestCase):
         self.assertEqual(judge(*unconfirmed, *confirmed, fault="route"), {Count.FALSE: 1})
 
 
+def judge_planned(*messages: Message, muted_at: float = 12, node: str = "n2", fault: str = "two-links") -> list[Count]:
+    """The node is cut off from 10 s to 70 s."""
+    planned = Outage("deploy", None, muted_at, repaired=300, muted=Page("shop", "shop is", "503"))
+    verdict = Verdict(list(messages), [planned], [Disruption(FAULTS[fault], node, False, 10, 70)])
+    return [finding.count for finding in verdict.findings(math.inf)]
+
+
+class PlannedWork(unittest.TestCase):
+    page = firing(69, UNCONFIRMED + DOWN)
+    withdrawal = resolved(80, f"{UNCONFIRMED}the alert for shop is withdrawn")
+
+    def test_a_node_that_is_cut_off_may_miss_a_newer_mute(self) -> None:
+        self.assertEqual(judge_planned(self.page, self.withdrawal), [Count.MISSED_MUTE])
+        self.assertFalse(Count.MISSED_MUTE.is_failure)
+
+    def test_the_page_is_false_after_the_node_has_reconnected(self) -> None:
+        self.assertEqual(judge_planned(replace(self.page, at=71), self.withdrawal), [Count.FALSE])
+
+    def test_the_page_is_false_if_its_sender_could_know_the_mute(self) -> None:
+        self.assertEqual(judge_planned(self.page, self.withdrawal, muted_at=9), [Count.FALSE])
+        self.assertEqual(judge_planned(self.page, self.withdrawal, node="n1"), [Count.FALSE])
+        self.assertEqual(judge_planned(self.page, self.withdrawal, fault="link"), [Count.FALSE])
+        self.assertEqual(judge_planned(firing(69, DOWN)), [Count.FALSE])
+
+    def test_a_page_for_something_else_is_false(self) -> None:
+        self.assertEqual(judge_planned(firing(69, f"{UNCONFIRMED}blog is CRITICAL")), [Count.FALSE])
+
+    def test_the_page_must_reach_its_team_and_be_withdrawn(self) -> None:
+        self.assertEqual(judge_planned(self.page), [Count.MISSED_MUTE, Count.NOT_RESOLVED])
+        misrouted = [replace(message, channel="data") for message in (self.page, self.withdrawal)]
+        self.assertEqual(judge_planned(*misrouted), [Count.MISSED_MUTE, Count.MISROUTED])
+
+
 class Reports(unittest.TestCase):
     def test_the_total_has_the_times_and_counts_of_all_rounds(self) -> None:
         results = [Result("site", "link", 0, {"site": n}, {"unconfirmed": ["a page"]}) for n in range(1, 22)]
         self.assertTrue(Report(results, []).has_passed())
         results[0].findings["failed steps"] = ["Pulsar: 1 events are missing"]
         self.assertFalse(Report(results, []).has_passed())
-        self.assertIn("all | 21 | 21 | 11 | 20 | 21 | 0 | 0 | 0 | 0 | 0 | 0 | 1 | 0 | 21 | 0", str(Report(results, [])))
+        total = "all | 21 | 21 | 11 | 20 | 21 | 0 | 0 | 0 | 0 | 0 | 0 | 1 | 0 | 21 | 0 | 0 |"
+        self.assertIn(total, str(Report(results, [])))
 
 
 def draw(seed: int) -> list[rounds.Round]:

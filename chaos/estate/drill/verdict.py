@@ -8,7 +8,7 @@ import math
 import re
 from collections import defaultdict
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import Enum
 
 from ..chat import Message
@@ -30,7 +30,7 @@ RULES = {"payments", "deployment"}
 # A node detects these without a quorum, because they need no rule, source, agent or pushed report.
 CHECKS = {"site", "hang", "certificate", "redis", "redis-full", "failover", "lag", "host"}
 # Without a quorum no source reports the switch, so the host behind it pages.
-SYMPTOMS = {"switch": "printer is"}
+SYMPTOMS = {"switch": "printer is", "firmware": "printer is"}
 
 
 class Count(str, Enum):
@@ -44,11 +44,12 @@ class Count(str, Enum):
     # These are no failures.
     MARKED = "marked repeats"
     UNCONFIRMED = "unconfirmed"
+    MISSED_MUTE = "unaware of a mute"
     OWN = "about the monitor"
 
     @property
     def is_failure(self) -> bool:
-        return self not in (Count.MARKED, Count.UNCONFIRMED, Count.OWN)
+        return self not in (Count.MARKED, Count.UNCONFIRMED, Count.MISSED_MUTE, Count.OWN)
 
 
 @dataclass(frozen=True)
@@ -65,6 +66,8 @@ class Outage:
     expected: Page | None
     start: float
     repaired: float = math.inf
+    # The page that a mute, made at `start`, prevents.
+    muted: Page | None = None
 
     def explains(self, notice: Notice) -> bool:
         if not self.expected or notice.message.at < self.start or notice.own_alert:
@@ -78,6 +81,7 @@ class Disruption:
     """A period with a fault of the monitor."""
 
     fault: MonitorFault
+    node: str
     is_long: bool
     start: float
     end: float = math.inf
@@ -89,6 +93,7 @@ class Disruption:
 class Verdict:
     def __init__(self, messages: list[Message], outages: list[Outage], disruptions: list[Disruption]) -> None:
         self.outages = [outage for outage in outages if outage.expected]
+        self.planned = [replace(outage, expected=outage.muted) for outage in outages if outage.muted]
         self.disruptions = disruptions
         self.notices = notices.read(messages)
         self.by_cause: dict[Outage | Disruption | None, list[Notice]] = defaultdict(list)
@@ -102,6 +107,9 @@ class Verdict:
     def cause_of(self, notice: Notice) -> Outage | Disruption | None:
         at = notice.message.at
         outage = self.outage_of(notice)
+        for one in self.disruptions:
+            if not outage and self.missed_mute(notice, one):
+                return one
         if not notice.own_alert and not (notice.unconfirmed_by and outage):
             return outage
         for one in reversed(self.disruptions):
@@ -115,6 +123,13 @@ class Verdict:
             if notice.message.at <= self.deadline(outage.repaired, outage.name, RECOVERY_TIMEOUT):
                 return outage
         return None
+
+    def missed_mute(self, notice: Notice, disruption: Disruption) -> Outage | None:
+        """Returns the planned work that a node has paged for while it was cut off, if it was muted after the cut."""
+        is_cut_off = "AlertingDown" in (disruption.fault.alert, *disruption.fault.optional)
+        if not is_cut_off or notice.unconfirmed_by != disruption.node or notice.message.at >= disruption.end:
+            return None
+        return next((work for work in self.planned if work.start >= disruption.start and work.explains(notice)), None)
 
     def deadline(self, since: float, outage: str = "", timeout: float = PAGE_TIMEOUT) -> float:
         """The timeout starts again after a fault during which no message is promised."""
@@ -200,9 +215,11 @@ class Verdict:
         seen = set()
         for notice in without_recoveries(self.by_cause[disruption]):
             count = Count.UNCONFIRMED if notice.unconfirmed_by else Count.OWN
+            outage = self.outage_of(notice)
+            if not outage and (outage := self.missed_mute(notice, disruption)):
+                count = Count.MISSED_MUTE
             yield self.repeat(notice) if notice.key in seen else Finding(count, disruption.start, str(notice))
             seen.add(notice.key)
-            outage = self.outage_of(notice)
             channel = outage.expected.channel if outage and outage.expected else "monitoring"
             # A team is notified of the failures of its own receiver.
             if notice.message.channel != channel and f"channel={notice.message.channel}/" not in notice.labels:

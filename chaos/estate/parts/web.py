@@ -25,7 +25,7 @@ def start(company: Company) -> None:
             time.sleep(10)
         return (503, "unavailable") if path[1:] in broken else (200, "ok")
 
-    def fault(name: str, title: str, page: Page | None) -> Fault:
+    def fault(name: str, title: str, page: Page) -> Fault:
         return Fault(title, page, lambda: broken.add(name), lambda: broken.remove(name))
 
     server = Server(respond)
@@ -46,11 +46,12 @@ def start(company: Company) -> None:
         "annotations": {"summary": "Payments are being declined"},
     }
     company.rule("shop", "shop", rule)
+    blog = fault("blog", "", Page("shop", "blog is", "503"))
     company.faults |= {
         "site": fault("shop", "The shop returns errors", Page("shop", "shop is", "503")),
         "hang": fault("search", "The search hangs", Page("shop", "search is", "time|within")),
         "payments": fault("payments", "Payments fail, which only a metric shows", Page("shop", "Payments", "eclined")),
-        "deploy": company.in_maintenance("The blog is down for a deployment", "endpoint:blog", fault("blog", "", None)),
+        "deploy": company.in_maintenance("The blog is down for a deployment", "endpoint:blog", blog),
     }
     if shutil.which("openssl"):
         start_tls(company)
