@@ -34,3 +34,4 @@ pub use feeder::{feed, start as start_feeding};
 pub use node::{Actors, Settings, StartError};
 pub use pool::Pool;
 pub use probe::BuildProbe;
+pub use report::body_of as report_body;

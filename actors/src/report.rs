@@ -13,7 +13,8 @@ use std::{
 
 use kit::ProbeResult;
 use model::{
-    Metrics as Measured, Miss, Outcome, ShardId, ShardTime, Term, diagnosis::DIAGNOSIS_RULES,
+    Metrics as Measured, Miss, Outcome, ResourceId, ShardId, ShardTime, Term,
+    diagnosis::DIAGNOSIS_RULES,
 };
 use raft::{Report, ReportBody, Role, Shards, bug};
 use tokio::sync::oneshot;
@@ -127,11 +128,8 @@ pub(crate) fn collect(shards: Shards, metrics: Metrics) -> Collector {
 }
 
 /// Converts a probe result to the report body for its slot.
-pub(crate) fn body_of(
-    shards: &Shards,
-    resource: &ScheduledResource,
-    mut result: ProbeResult,
-) -> ReportBody {
+#[must_use]
+pub fn body_of(shards: &Shards, resource: &ResourceId, mut result: ProbeResult) -> ReportBody {
     if let ProbeResult::Concluded { outcome, metrics }
     | ProbeResult::Diagnosed { outcome, metrics, .. } = &mut result
     {
@@ -157,7 +155,7 @@ pub(crate) fn body_of(
         }
         ProbeResult::Missed { reason, detail } => {
             if reason != Miss::Overload {
-                debug!(resource = %resource.id(), %reason, detail, "could not probe");
+                debug!(%resource, %reason, detail, "could not probe");
             }
             ReportBody::Missed { reason }
         }

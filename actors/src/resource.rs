@@ -317,7 +317,7 @@ impl Slot {
                 )
             }
             None => {
-                let body = body_of(&resource_context.reporter.shards, &self.resource, result);
+                let body = body_of(&resource_context.reporter.shards, self.resource.id(), result);
                 let reported = match body.outcome() {
                     Some(outcome) => Reported::Result { has_failed: !outcome.is_passed() },
                     None if is_discounted => Reported::Stalled,

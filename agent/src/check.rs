@@ -1,6 +1,6 @@
 //! Runs one assigned check: on request, and by itself when a request is overdue.
 //!
-//! Invariant: a check never runs twice at once, and each slot gets a run whether or not the agent is connected.
+//! Invariant: a probe never runs twice at once, and each slot gets a run whether or not the agent is connected.
 
 mod attempt;
 mod schedule;
@@ -102,6 +102,11 @@ impl Check {
                 ProbeResult::Missed { reason: Miss::Overload, detail }
             }
         }
+    }
+
+    /// Runs the check once with a new probe, so that its schedule, its state and the backlog stay as they are.
+    pub(crate) async fn run_extra(&self, context: &Arc<Context>, limit: Duration) -> ProbeResult {
+        Attempt::new(context, Arc::clone(&self.spec)).measure(limit, Delivery::Sent).await
     }
 
     /// Cancels the check and its source, even if requests still refer to it.

@@ -190,6 +190,10 @@ fn respond(agent: &Agent, request: Request) -> impl Future<Output = Response> + 
                 Some(check) => check.request(limit.as_duration()).await,
                 None => reassigned(),
             }),
+            Request::RunExtra(id, limit) => Response::Result(match assignments.get(&id) {
+                Some(check) => check.run_extra(&assignments.context(), limit.as_duration()).await,
+                None => reassigned(),
+            }),
             Request::Details(id) => {
                 Response::Details(assignments.get(&id).and_then(|check| check.probe.details()))
             }

@@ -74,6 +74,8 @@ pub struct DesiredAlert {
     pub generator_url: String,
     /// Time that the alert stays pending before it fires (`for`).
     pub pending_for: Millis,
+    /// True if `pending_for` gets shorter once the dependencies of its resource pass a check.
+    pub waits_for_dependencies: bool,
     /// Reason why notifications are suppressed: another resource is the cause, or maintenance is in progress.
     pub suppression: Option<Suppression>,
     /// True if the cause behind `suppression` does not fire. It may never do so, so it only delays this alert.
@@ -136,6 +138,9 @@ pub struct Alert {
     pub active: Option<Now>,
     /// Time that it stays pending before it fires (`for`).
     pub hold: Millis,
+    /// See [`DesiredAlert::waits_for_dependencies`].
+    #[serde(skip_serializing_if = "is_default")]
+    pub waits_for_dependencies: bool,
     /// Time at which it last started firing.
     pub fired: Option<Now>,
     /// Time at which it was resolved.
@@ -334,6 +339,7 @@ impl Alert {
         (self.annotations, self.value, self.link) =
             (desired.annotations, desired.value, desired.generator_url);
         (self.hold, self.expires) = (desired.pending_for, None);
+        self.waits_for_dependencies = desired.waits_for_dependencies;
         // A pending alert is stored when it fires, so that a mass failure is not written twice.
         let is_revised = self.scope != desired.scope
             || self.is_firing() && self.cause_receivers != desired.cause_receivers;

@@ -63,4 +63,4 @@ pub use scalars::{BOOLEAN, DURATION, LABELS, human_duration, parse_bool, parse_d
 pub use scope::{HIDDEN_RESOURCE, MAX_ALERTS_PER_SCOPE, confine, is_within, replace_words};
 pub use series::Scope;
 pub use silence::{Silence, SilenceMatcher};
-pub use unconfirmed::UNCONFIRMED_BY;
+pub use unconfirmed::{Episode, UNCONFIRMED_BY};

@@ -355,6 +355,13 @@ impl Rule {
         self.is_alert && self.query.as_ref().is_some_and(Query::detects_absence)
     }
 
+    /// Returns the range in which missing samples can make the rule fire. They cannot if it reads none, like `vector(1)`.
+    #[must_use]
+    pub fn gap_window(&self) -> Option<Millis> {
+        let query = self.query.as_ref().filter(|_| self.is_alert && !self.reads.is_empty())?;
+        query.gap_window().map(Millis)
+    }
+
     /// True if this rule may read the output of `earlier`, which must then be stored first.
     #[must_use]
     pub fn depends_on(&self, earlier: &Self) -> bool {

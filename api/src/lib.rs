@@ -4,7 +4,7 @@
 //! - every response has `X-Request-Id`, `Bellwether-Revision` and `Bellwether-Consistency`;
 //! - every error is returned as problem details (RFC 9457) and includes a remedy;
 //! - every body, page, queue and wait is bounded;
-//! - no response is sent before the state behind it is durable on a majority.
+//! - no response is sent before the state behind it is durable on a majority, except for a spooled ping.
 
 mod access;
 mod actions;

@@ -1,9 +1,13 @@
 //! `/ping/KEY`: a job reports with a bare request. The key is the only credential.
 //!
-//! Invariant: no body makes a ping fail, and a ping is acknowledged only once it is durable.
+//! Invariant: no body makes a ping fail, and a ping is acknowledged only once it is durable, on a quorum or in this
+//! node's spool.
 
 pub(crate) mod key;
+pub(crate) mod spool;
 pub(crate) mod url;
+
+use std::time::Duration;
 
 use axum::{
     body::Body,
@@ -17,7 +21,7 @@ use model::{
     Outcome, ResourceId,
     access::AccessRight::{Report, Write},
 };
-use raft::{JobEvent, Reply};
+use raft::{Committed, ProposeError, Reply};
 use tokio::time::timeout;
 use utoipa_axum::routes;
 
@@ -28,6 +32,7 @@ use crate::{
     state::ApiState,
 };
 use key::PingKey;
+use spool::Ping;
 
 const GET_PING: Call = Call::scoped("GetPing", Report);
 const ROTATE_PING: Call = Call::scoped("RotatePing", Write);
@@ -48,6 +53,8 @@ const MAX_BODY_BYTES: usize = 16 << 20;
 const TAIL_BYTES: usize = 4_096;
 /// Bytes of the job's output that appear in the reason.
 const MESSAGE_BYTES: usize = 200;
+/// A ping is spooled if it is not committed within this time. The manual's `curl` gives up after 10 s.
+const COMMIT_TIMEOUT: Duration = Duration::from_secs(3);
 
 async fn ping(RequestContext(api): RequestContext, request: Request) -> Result<Response, ApiError> {
     let (parts, body) = request.into_parts();
@@ -63,7 +70,7 @@ async fn ping(RequestContext(api): RequestContext, request: Request) -> Result<R
     let message = to_message(if text.is_empty() { &tail[..] } else { text.as_bytes() }, key);
     // Clients of Healthchecks send `/log` during a run. It says nothing about the outcome.
     if signal != "log" {
-        record(&api, &id, to_event(signal, message)?).await?;
+        record(&api, Ping::new(api.shards(), id, to_outcome(signal, message)?)).await?;
     }
     Ok(([(CACHE_CONTROL, "no-store")], "OK\n").into_response())
 }
@@ -90,9 +97,35 @@ async fn authenticate(
     Err(ApiError::new(Kind::NotFound, detail))
 }
 
-async fn record(api: &ApiState, id: &ResourceId, event: JobEvent) -> Result<(), ApiError> {
-    match api.shards().record_job_event(id.clone(), event).await?.reply {
-        Reply::Rejected(rejection) => Err(rejection_error(&rejection, id)),
+/// Commits a ping, or else spools it.
+async fn record(api: &ApiState, ping: Ping) -> Result<(), ApiError> {
+    let shards = api.shards();
+    let shard = shards.shard_of(&ping.resource);
+    let queue = api.ping_spool().queue(shards, shard);
+    let apply_locally =
+        || shards.apply_locally(shard, ping.event().into_command(ping.resource.clone()));
+    // A ping that overtook the spooled ones would make them obsolete.
+    if let Some(queue) = queue.filter(|queue| queue.has_backlog()) {
+        apply_locally();
+        return queue.append(ping).await;
+    }
+    let proposal =
+        shards.record_job_event(ping.resource.clone(), ping.event(), Some(ping.request.clone()));
+    let error = match timeout(COMMIT_TIMEOUT, proposal).await {
+        Ok(Ok(committed)) => return check_reply(&committed, &ping.resource),
+        Ok(Err(error)) => error,
+        Err(_) => ProposeError::Unknown(shard),
+    };
+    apply_locally();
+    match queue {
+        Some(queue) => queue.append(ping).await,
+        None => Err(error.into()),
+    }
+}
+
+fn check_reply(committed: &Committed, id: &ResourceId) -> Result<(), ApiError> {
+    match &committed.reply {
+        Reply::Rejected(rejection) => Err(rejection_error(rejection, id)),
         _ => Ok(()),
     }
 }
@@ -140,11 +173,12 @@ fn to_message(output: &[u8], key: &str) -> String {
     }
 }
 
-fn to_event(signal: &str, message: String) -> Result<JobEvent, ApiError> {
+/// Returns the outcome of a run, or `None` for its start.
+fn to_outcome(signal: &str, message: String) -> Result<Option<Outcome>, ApiError> {
     // Exit codes on Windows have 32 bits, signed or not.
     let failure = match (signal, signal.parse::<i64>()) {
-        ("start", _) => return Ok(JobEvent::Started),
-        (_, Ok(0)) => return Ok(JobEvent::Finished(Outcome::Passed { message })),
+        ("start", _) => return Ok(None),
+        (_, Ok(0)) => return Ok(Some(Outcome::Passed { message })),
         ("fail", _) => "the job reported a failure".to_owned(),
         (_, Ok(code)) => format!("the job exited with code {code}"),
         (_, Err(_)) => {
@@ -153,5 +187,5 @@ fn to_event(signal: &str, message: String) -> Result<JobEvent, ApiError> {
         }
     };
     let reason = if message.is_empty() { failure } else { format!("{failure}: {message}") };
-    Ok(JobEvent::Finished(Outcome::critical(reason)))
+    Ok(Some(Outcome::critical(reason)))
 }

@@ -1,6 +1,6 @@
 //! State shared by the handlers: the replicated data, and the hooks that the node provides.
 
-use std::{collections::BTreeSet, fmt, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, fmt, path::PathBuf, sync::Arc, time::Duration};
 
 use model::{
     Kinds, Millis, Revision,
@@ -21,6 +21,7 @@ use crate::{
     links::Links,
     metrics::{GrpcMetrics, HttpMetrics, ResourceCountCache},
     pages::Pages,
+    ping::spool::PingSpool,
     resources::{DetailsHook, editor::test_run::TestCheckHook},
     serve::Certificates,
     sinks::{SubscriptionHook, SubscriptionHookError},
@@ -57,6 +58,7 @@ struct Inner {
     large_reads: LargeReads,
     rate_limits: RateLimits,
     audit_queue: AttemptQueue,
+    ping_spool: PingSpool,
 }
 
 /// Returns the context for decoding declarations from the API. Called for each one, so that a reload takes effect
@@ -98,6 +100,8 @@ pub struct Hooks {
     pub actions: Option<actions::Actions>,
     /// Security findings. Without them, their routes return 404.
     pub findings: Option<findings::Findings>,
+    /// The directory for pings that cannot be committed. Without it, they are rejected.
+    pub ping_directory: Option<PathBuf>,
     /// Files of the web UI; may be empty.
     pub pages: Pages,
     /// The public status pages.
@@ -202,6 +206,7 @@ impl Default for Hooks {
             agents: None,
             actions: None,
             findings: None,
+            ping_directory: None,
             pages: &[],
             status_pages: StatusPages::default(),
             links: Links::default(),
@@ -259,6 +264,7 @@ impl ApiState {
             large_reads: LargeReads::default(),
             rate_limits: RateLimits::new(&hooks.limits),
             audit_queue: AttemptQueue::default(),
+            ping_spool: PingSpool::start(&shards, hooks.ping_directory.as_deref(), &hooks.shutdown),
             shards,
             hooks,
         });
@@ -281,6 +287,10 @@ impl ApiState {
 
     pub(crate) fn audit_queue(&self) -> &AttemptQueue {
         &self.0.audit_queue
+    }
+
+    pub(crate) fn ping_spool(&self) -> &PingSpool {
+        &self.0.ping_spool
     }
 
     pub(crate) fn large_reads(&self) -> &LargeReads {

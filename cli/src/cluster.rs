@@ -5,6 +5,7 @@ mod init;
 mod join;
 mod restart_lock;
 mod status;
+mod voters;
 
 use api_types::cluster::ClusterView;
 use clap::{Args, Subcommand};
@@ -38,6 +39,15 @@ pub enum ClusterCommand {
     /// Wait until the node has joined a cluster, and show what is blocking it
     #[command(after_help = "Example:\n  bellwether --server http://127.0.0.1:7430 cluster join")]
     Join,
+    /// Show or set the number of voters of each shard
+    #[command(
+        after_help = "Examples:\n  bellwether cluster voters                    print the number\n  bellwether cluster voters 5                  survive the loss of any two nodes\n\nFive voters need five nodes. With three or four, each shard has three voters until more nodes\njoin. `bellwether cluster status` shows which losses the cluster survives now."
+    )]
+    Voters {
+        /// 3 or 5
+        #[arg(value_name = "COUNT")]
+        count: Option<usize>,
+    },
     /// Transfer a node's leadership and replicas to other nodes, and show the progress
     #[command(
         after_help = "Examples:\n  bellwether cluster drain n3                  returns once n3 is neither a leader nor a voter\n  bellwether cluster drain n3 --resume         return n3 to service"
@@ -107,6 +117,7 @@ pub async fn run(
         ClusterCommand::Status(_) => status::show(client, output).await,
         ClusterCommand::Init(args) => init::run(args, client, output).await,
         ClusterCommand::Join => join::wait(client).await,
+        ClusterCommand::Voters { count } => voters::run(*count, client, output).await,
         ClusterCommand::Drain { node, resume: false } => drain::run(node, client).await,
         ClusterCommand::Drain { node, resume: true } => {
             client.post(&NODES, &[node, "resume"], &Query::new()).await?;

@@ -86,6 +86,11 @@ pub trait Check: DeserializeOwned + 'static {
         RunsOn::Anywhere
     }
 
+    /// Returns true if a run outside the schedule is cheap, and neither changes the target nor consumes its input.
+    fn is_repeatable(&self) -> bool {
+        false
+    }
+
     /// Returns the entries of the node's `secrets:` map that the check sends, paired with each destination.
     fn secrets_used(&self) -> Vec<(String, SecretDestination)> {
         Vec::new()
@@ -131,6 +136,7 @@ pub struct Kind {
     normalize: fn(&mut Map<String, Value>),
     warnings: fn(Value, &mut KeyProblems),
     runs: fn(Value) -> Result<RunsOn, String>,
+    is_repeatable: fn(Value) -> bool,
     secrets_used: fn(Value) -> Vec<(String, SecretDestination)>,
     has_same_destinations: fn(Value, Value) -> bool,
 }
@@ -162,6 +168,7 @@ impl Kind {
                 }
             },
             runs: |document| typed::<C>(document).map(|check| check.runs()),
+            is_repeatable: |document| typed::<C>(document).is_ok_and(|check| check.is_repeatable()),
             secrets_used: |document| {
                 typed::<C>(document).map(|check| check.secrets_used()).unwrap_or_default()
             },
@@ -282,6 +289,12 @@ impl Kinds {
     pub fn can_run_remotely(self, check: &CheckSpec) -> bool {
         let kind = self.of(check).filter(|kind| kind.runs_in_regions && kind.section.is_none());
         kind.is_some() && check.runs_anywhere()
+    }
+
+    /// See [`Check::is_repeatable`].
+    #[must_use]
+    pub fn is_repeatable(self, check: &CheckSpec) -> bool {
+        self.of(check).is_some_and(|kind| (kind.is_repeatable)(check.document()))
     }
 
     /// Returns true if the check can be assigned to an agent.

@@ -57,6 +57,8 @@ pub(crate) use threads::runtime;
 const LEADER_TRANSFER_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(5);
 /// The timeout for transferring any remaining leadership after the actors have stopped.
 const FINAL_LEADER_TRANSFER_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(1);
+/// The exit code of a removed node. The systemd unit does not restart after it.
+const REMOVED_EXIT_CODE: u8 = 2;
 
 /// An error that prevents a node from running.
 #[derive(Debug, thiserror::Error)]
@@ -93,6 +95,11 @@ enum RunError {
     Analysis(std::io::Error),
     #[error("cannot install signal handlers: {0}")]
     Signals(std::io::Error),
+    #[error(
+        "this node was removed from the cluster, so it has stopped; disable its service, or add it back as a new \
+         node: run `bellwether cluster allow {0}` against a member, and start this node with an empty data_dir"
+    )]
+    Removed(String),
 }
 
 /// Runs a node until it receives a stop signal.
@@ -105,7 +112,8 @@ pub(crate) async fn run(args: RunArgs) -> ExitCode {
         }
         Err(error) => {
             error!("{error}");
-            ExitCode::FAILURE
+            let is_removed = matches!(error, RunError::Removed(_));
+            if is_removed { ExitCode::from(REMOVED_EXIT_CODE) } else { ExitCode::FAILURE }
         }
     }
 }
@@ -153,6 +161,7 @@ async fn try_run(args: RunArgs) -> Result<(), RunError> {
     let shards = Shards::open(options).await?;
     // Do not accept leadership until the actors are running.
     shards.accept_leadership(false);
+    cluster::bootstrap_voters(&shards, config.cluster.voters).await?;
     let facts = match &network {
         Some(network) => network.facts(),
         None => cluster::standalone_facts(&config),
@@ -160,7 +169,9 @@ async fn try_run(args: RunArgs) -> Result<(), RunError> {
     let others = (network.as_ref(), &shards);
     let announcement =
         network.as_ref().and_then(|network| network.announcement(&config, shards.node_id()));
-    let member = Member::start(others, (facts, joined.as_ref(), announcement), &stop);
+    let name = config.node.name.clone();
+    let removed = signals.removed.clone();
+    let member = Member::start(others, (facts, joined.as_ref(), announcement), &removed, &stop);
     let span_export = span_export::SpanExport::start(&config, &metrics.spans);
     let clock = shards.cluster_clock();
     client::clock::follow(move || clock.wall());
@@ -202,7 +213,7 @@ async fn try_run(args: RunArgs) -> Result<(), RunError> {
         span_export.flush().await;
     }
     info!("everything is stored; the node has stopped");
-    served
+    if removed.is_cancelled() { Err(RunError::Removed(name)) } else { served }
 }
 
 /// Loads the server certificate, and reloads it on changes until the node stops.
@@ -343,6 +354,8 @@ async fn serve(
         |purpose| logs.serve(wiring::probes(&config, Arc::clone(&client), None), purpose);
     let unattended = probes_without_stores(logs::Purpose::Unattended);
     probing.check_without_quorum(unattended, pager, remote_probe_limit, &draining);
+    let extra_probes = probes_without_stores(logs::Purpose::Test);
+    pager.check_parents_with(probing.extra_check_runner(extra_probes));
     let guards = (memory, descriptors);
     let tokens = [draining.clone(), stop.clone()];
     let services = (shards, history, pager, analyzer);

@@ -11,6 +11,7 @@ mod bootstrap;
 mod changes;
 mod clock;
 mod context;
+mod copy;
 mod dismiss;
 mod estimates;
 mod events;
@@ -52,6 +53,7 @@ use crate::{
     },
 };
 pub(crate) use context::Context;
+pub(crate) use copy::ShardCopy;
 pub use memory::MemoryShard;
 
 /// Applies one entry and adds its store writes to `batch`, except those of [`State::encode_dirty`].
@@ -70,7 +72,7 @@ pub(crate) fn apply(
         retention::trim(&mut context)?;
     }
     let previous = context.wall();
-    term::advance(&mut context, &proposal.stamp);
+    term::advance(&mut context, proposal);
     tick::fire_due(&mut context);
     let mut replies = Vec::with_capacity(proposal.envelopes.len());
     for envelope in proposal.envelopes.iter() {
@@ -115,7 +117,7 @@ fn dispatch(context: &mut Context<'_>, command: &Command) -> std::io::Result<Rep
     Ok(match command {
         Command::Bootstrap(founding) => bootstrap::apply(context, founding),
         Command::RaiseRules(version) => rules::raise(context, *version),
-        Command::TermStarted | Command::Tick => Reply::Done,
+        Command::TermStarted | Command::Tick | Command::DiskWasFull => Reply::Done,
         Command::Register(registration) => register::apply(context, registration),
         Command::Remove(removal) => remove::apply(context, removal),
         Command::Observe(reports) => observe::apply(context, reports),
@@ -240,6 +242,7 @@ fn is_for_all(command: &Command) -> bool {
         Command::Bootstrap(_)
             | Command::TermStarted
             | Command::Tick
+            | Command::DiskWasFull
             | Command::RaiseRules(_)
             | Command::ExpireAudit { of_attempts: false, .. }
     )

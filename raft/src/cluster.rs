@@ -1,6 +1,8 @@
 //! Cluster management: membership, node status, and the placement of replicas and leaders.
 
 pub(crate) mod calls;
+pub(crate) mod fault_tolerance;
+pub(crate) mod fitness;
 pub(crate) mod node_rpc;
 mod nodes;
 pub mod placement;
@@ -22,7 +24,7 @@ use std::{
 use futures_util::future::join_all;
 use model::NodeId;
 use parking_lot::Mutex;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 use crate::{
     base::error::OpenError,
@@ -30,6 +32,7 @@ use crate::{
     groups::{Groups, Options},
 };
 use calls::Handlers;
+use fitness::Tracker;
 use reconcile::Moves;
 use restart_lock::Renewals;
 use survey::SinkHealthFn;
@@ -42,6 +45,7 @@ pub(crate) struct ClusterManager {
     leaving: AtomicBool,
     /// The nodes that cannot decrypt all stored records.
     pub(crate) nodes_without_key: Mutex<BTreeSet<NodeId>>,
+    strain: Mutex<Tracker>,
     /// Registered by the component that runs the sinks.
     sinks: OnceLock<SinkHealthFn>,
     pub(crate) handlers: Handlers,
@@ -58,6 +62,7 @@ impl ClusterManager {
             moves: Moves::default(),
             leaving: AtomicBool::new(false),
             nodes_without_key: Mutex::default(),
+            strain: Mutex::new(Tracker::new(Instant::now())),
             sinks: OnceLock::new(),
             handlers: Handlers::default(),
             renewals: Renewals::default(),

@@ -303,6 +303,8 @@ pub enum Command {
     ReportChange(ResourceId, Box<model::change::ResourceChange>),
     /// Shard: ends a fault that cannot be measured. Requires [`model::fault::FAULT_RULES`].
     DismissFault(Box<Dismissal>),
+    /// The leader has rejected writes since the previous entry. Requires [`model::fault::FAULT_RULES`].
+    DiskWasFull,
 }
 
 /// The parameters with which a group is bootstrapped.

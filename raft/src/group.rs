@@ -208,6 +208,7 @@ impl Group {
             renewals: renewals.clone(),
             slowdown: shared.slowdown.clone(),
             paused: handover.paused(),
+            was_disk_full: false,
         };
         let batcher = tokio::spawn(async move {
             let fatal = Arc::clone(&batcher.fatal);

@@ -43,6 +43,8 @@ pub use base::{
 };
 pub use cluster::{
     calls::{PeerCallError, legacy as legacy_calls},
+    fault_tolerance::FaultTolerance,
+    fitness::{Fitness, Handicap, Strain},
     placement,
     restart_lock::RestartPermission,
     survey::{

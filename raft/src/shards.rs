@@ -1,6 +1,6 @@
 //! The crate's public interface: access to all shards of the cluster from any node.
 //!
-//! Invariant: apart from `meta_leader`, each method delegates to a lower layer. The futures are boxed, so that consensus
+//! Invariant: apart from `meta_leader` and `local_copy`, each method delegates to a lower layer. The futures are boxed, so that consensus
 //! is compiled once in this crate instead of in every caller's.
 
 mod access;
@@ -12,6 +12,7 @@ mod jobs;
 mod journal;
 mod kv;
 mod leadership;
+mod local_copy;
 mod meta_leader;
 mod nodes;
 mod peer_call;
@@ -24,7 +25,8 @@ mod tests;
 use std::{sync::Arc, time::Duration};
 
 use futures_util::future::BoxFuture;
-use model::{NodeId, ResourceId, ShardId, WallTime, event::ClusterIdentity};
+use model::{NodeId, ResourceId, ShardId, ShardTime, WallTime, event::ClusterIdentity};
+use parking_lot::Mutex;
 
 use crate::{
     base::{clock::Clock, error::OpenError, name::GroupName, opaque::Opaque, stalls::Stalls},
@@ -41,6 +43,7 @@ pub use peer_call::PeerCall;
 #[derive(Clone)]
 pub struct Shards {
     manager: Opaque<Arc<ClusterManager>>,
+    copy: Arc<Mutex<Option<local_copy::LocalCopy>>>,
 }
 
 impl Shards {
@@ -52,7 +55,7 @@ impl Shards {
     pub fn open(options: Options) -> BoxFuture<'static, Result<Self, OpenError>> {
         Box::pin(async move {
             let manager = Arc::new(ClusterManager::open(options).await?);
-            Ok(Self { manager: Opaque::new(manager) })
+            Ok(Self { manager: Opaque::new(manager), copy: Arc::default() })
         })
     }
 
@@ -112,6 +115,13 @@ impl Shards {
     pub fn confirmed_now(&self) -> Option<WallTime> {
         let clock = &self.groups().meta().replica.state.read().head.clock;
         clock.is_set.then(|| clock.wall.min(self.now()))
+    }
+
+    /// The time that `meta` would have if it committed an entry now.
+    #[must_use]
+    pub fn estimated_meta_time(&self) -> ShardTime {
+        let head = &self.groups().meta().replica.state.read().head;
+        head.time.plus(self.now().since(head.wall))
     }
 
     /// The node's own clocks, uncorrected.

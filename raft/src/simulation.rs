@@ -5,6 +5,7 @@
 
 mod bugs;
 mod cluster;
+mod flapping;
 mod history;
 mod idle;
 mod leaders;

@@ -99,7 +99,7 @@ pub(crate) struct Head {
     pub(crate) push_grace_until: ShardTime,
     /// The time by which data expires.
     pub(crate) clock: ConfirmedClock,
-    /// The start and end of the last leaderless period that was too long for a job to retry its report.
+    /// The start and end of the last period with a full disk, or without a leader for longer than a job retries.
     pub(crate) last_outage: Option<(ShardTime, ShardTime)>,
     /// The size of the records of each of the [`REMOVED_KINDS`], in bytes.
     pub(crate) removed_bytes: [u64; 2],
@@ -107,6 +107,13 @@ pub(crate) struct Head {
     pub(crate) push_grace_began: ShardTime,
     /// The event of the last rollout or failover, or 0.
     pub(crate) last_detected_change: Offset,
+}
+
+impl Head {
+    /// Returns the time since which the group has accepted writes: the start of the term, or the end of a full disk.
+    pub(crate) fn writable_since(&self) -> ShardTime {
+        self.last_outage.map_or(self.term_began, |(_, end)| end.max(self.term_began))
+    }
 }
 
 impl Record for Head {
@@ -310,10 +317,11 @@ impl State {
         let by_silence = resource.state.heard.plus(spec.policy.stale_after);
         let catch_up = Millis(spec.slot_interval().0.saturating_add(spec.timeout.0));
         let by_schedule = resource.state.ledger.epoch().start.plus(catch_up);
-        let mut by_term = self.head.term_began.plus(catch_up);
-        if is_push {
-            by_term = by_term.min(self.head.push_grace_until);
-        }
+        let by_term = if is_push {
+            self.head.writable_since().plus(catch_up).min(self.head.push_grace_until)
+        } else {
+            self.head.term_began.plus(catch_up)
+        };
         Some(by_silence.max(by_schedule).max(by_term))
     }
 }

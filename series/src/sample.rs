@@ -36,7 +36,8 @@ impl Samples {
     }
 
     /// Returns the memory use, as an equivalent number of floats.
-    pub(crate) fn weight(&self) -> usize {
+    #[must_use]
+    pub fn weight(&self) -> usize {
         self.times.len()
             + self.histograms.last().map_or(0, |(_, last)| self.histograms.len() * last.size() / 32)
     }

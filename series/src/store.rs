@@ -89,15 +89,11 @@ impl Inner {
 }
 
 impl Store {
-    /// Opens a directory, creating it if necessary. A block with a corrupt table of contents is quarantined.
-    ///
-    /// # Errors
-    ///
-    /// Fails on an I/O error.
-    pub fn open(directory: &Path) -> io::Result<Self> {
-        fs::create_dir_all(directory)?;
-        let store = Self {
-            directory: directory.to_owned(),
+    /// Creates a store without files, which must never be flushed.
+    #[must_use]
+    pub fn in_memory() -> Self {
+        Self {
+            directory: PathBuf::new(),
             inner: RwLock::default(),
             exemplars_and_metadata: Mutex::default(),
             next: AtomicU64::new(0),
@@ -106,7 +102,25 @@ impl Store {
             tombstone_lock: Mutex::default(),
             closing: AtomicBool::new(false),
             deleted: Mutex::default(),
-        };
+        }
+    }
+
+    /// Keeps the samples of a store without files at about `max_bytes`, by dropping the older half.
+    pub fn drop_old_samples(&self, max_bytes: usize) {
+        let inner = &mut *self.inner.write();
+        if inner.head.bytes > max_bytes / 2 {
+            inner.flushing = Some(Arc::new(inner.head.take()));
+        }
+    }
+
+    /// Opens a directory, creating it if necessary. A block with a corrupt table of contents is quarantined.
+    ///
+    /// # Errors
+    ///
+    /// Fails on an I/O error.
+    pub fn open(directory: &Path) -> io::Result<Self> {
+        fs::create_dir_all(directory)?;
+        let store = Self { directory: directory.to_owned(), ..Self::in_memory() };
         for entry in fs::read_dir(directory)? {
             let path = entry?.path();
             let Some((_, number)) = day_and_number(&path) else { continue };

@@ -78,6 +78,13 @@ impl Config {
         self
     }
 
+    /// Sets the number of voters per shard at the bootstrap.
+    #[must_use]
+    pub fn voters(mut self, voters: usize) -> Self {
+        self.cluster_extra += &format!(", voters: {voters}");
+        self
+    }
+
     /// Sets the node that bootstraps the cluster automatically.
     #[must_use]
     pub fn founder(mut self, name: &str) -> Self {

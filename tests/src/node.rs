@@ -413,7 +413,12 @@ impl Node {
         Ok(status)
     }
 
-    async fn exited(&mut self, limit: Duration) -> Result<ExitStatus> {
+    /// Waits for the process to exit.
+    ///
+    /// # Errors
+    ///
+    /// Fails if it was not started, or is still running after `limit`.
+    pub async fn exited(&mut self, limit: Duration) -> Result<ExitStatus> {
         let status = self.process.as_mut().context(NOT_RUNNING)?.exited(limit).await?;
         self.process = None;
         Ok(status)

@@ -23,6 +23,7 @@ pub(super) async fn follow(shards: Shards, shard: ShardId, leadership: Leadershi
         applied.borrow_and_update();
         let now = leadership.shard_time(shards.clock().boot_millis());
         let (rows, retries_until) = shards.local_heartbeats(shard);
+        let began = shards.writable_since(shard).max(leadership.began);
         let (mut cached, mut missed) = (std::mem::take(&mut runs), Vec::new());
         // Only a log entry can add a job.
         if rows.is_empty() && applied.changed().await.is_err() {
@@ -33,11 +34,9 @@ pub(super) async fn follow(shards: Shards, shard: ShardId, leadership: Leadershi
                 continue;
             };
             runs.insert(row.state.changed, run);
-            // A new term allows for retries, as it does for a plain `ttl` (SEMANTICS 2).
-            let earliest = retries_until.min(leadership.began.plus(row.spec.slot_interval()));
-            if now >= run.deadline.shard
-                && (now >= earliest || has_missed_since(row, leadership.began, now))
-            {
+            // A new term or the end of a full disk allows for retries, as it does for a plain `ttl` (SEMANTICS 2).
+            let earliest = retries_until.min(began.plus(row.spec.slot_interval()));
+            if now >= run.deadline.shard && (now >= earliest || has_missed_since(row, began, now)) {
                 missed.push((row, run));
             }
         }
@@ -53,7 +52,7 @@ fn expected(row: &Resource) -> Option<ExpectedRun> {
     Some(row.spec.check.heartbeat()?.expected(row.state.job.as_ref()?))
 }
 
-/// Returns true if a run was missed entirely within this term, so that no outage before it can be the cause.
+/// Returns true if a run was missed entirely after `began`, so that no earlier outage can be the cause.
 fn has_missed_since(row: &Resource, began: ShardTime, now: ShardTime) -> bool {
     let watched = row.spec.check.heartbeat().zip(row.state.job.as_ref());
     now >= began.plus(MIN_RETRY_TIME)
@@ -66,7 +65,7 @@ async fn record_miss(shards: &Shards, row: &Resource, run: ExpectedRun) {
     };
     let (generation, reason) = (row.identity.generation, heartbeat.explain_miss(&job, run));
     let event = JobEvent::Missed { generation, job, due: run.due, reason };
-    if let Err(error) = shards.record_job_event(row.id().clone(), event).await {
+    if let Err(error) = shards.record_job_event(row.id().clone(), event, None).await {
         debug!(resource = %row.id(), %error, "cannot record a missed run; retrying");
     }
 }

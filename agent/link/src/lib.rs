@@ -6,6 +6,7 @@
 #[doc(hidden)]
 pub mod fuzzing;
 pub mod protocol;
+pub mod spool;
 
 mod channel;
 mod dial;

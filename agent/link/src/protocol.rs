@@ -25,6 +25,8 @@ use serde::{Deserialize, Serialize};
 
 /// The version of the protocol.
 pub const VERSION: u32 = 1;
+/// First rules version whose agents can decode [`Request::RunExtra`].
+pub const EXTRA_CHECK_RULES: u32 = 9;
 /// The path of the WebSocket in the API.
 pub const PATH: &str = "/api/v1/agents/connect";
 /// Maximum size of a message after decompression, in bytes.
@@ -139,6 +141,9 @@ pub enum Request {
     Ping,
     /// Runs an assigned check within a time limit, and returns [`Response::Result`].
     Run(ResourceId, Millis),
+    /// Like `Run`, but with a new probe, outside the check's schedule, and never for the backlog. It is sent only if
+    /// [`Hello::rules`] is at least [`EXTRA_CHECK_RULES`].
+    RunExtra(ResourceId, Millis),
     /// Returns [`Response::Details`].
     Details(ResourceId),
     /// Returns [`Response::Changes`] as soon as there are any, or when the wait ends.

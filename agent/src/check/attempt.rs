@@ -56,14 +56,19 @@ impl Attempt {
     }
 
     pub(super) async fn run(&self, limit: Duration, delivery: Delivery) -> ProbeResult {
-        let result = match self.probe_once(limit.min(MAX_LIMIT), delivery).await {
+        let result = self.measure(limit, delivery).await;
+        self.context.diagnoses.observe(&self.spec, &result);
+        result
+    }
+
+    /// Like [`Self::run`], but does not retain the diagnosis.
+    pub(super) async fn measure(&self, limit: Duration, delivery: Delivery) -> ProbeResult {
+        match self.probe_once(limit.min(MAX_LIMIT), delivery).await {
             Ok(ProbeResult::Missed { reason, detail }) | Err((reason, detail)) => {
                 ProbeResult::Missed { reason, detail: sanitize(&about_agent(&detail)) }
             }
             Ok(result) => result,
-        };
-        self.context.diagnoses.observe(&self.spec, &result);
-        result
+        }
     }
 
     pub(super) fn record(&self, result: &ProbeResult, at: Instant, delivery: Delivery) {

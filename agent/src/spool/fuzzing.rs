@@ -1,9 +1,10 @@
 //! Properties for the fuzzers. Each holds for any input.
 
-use link::protocol::{Record, SeriesReport};
+use link::{
+    protocol::{Record, SeriesReport},
+    spool::block::{self, Blocks},
+};
 use model::WallTime;
-
-use super::block::{self, Blocks};
 
 /// A valid block is found after any damage, and after a block with any content.
 pub fn segment(bytes: &[u8]) {
@@ -11,7 +12,7 @@ pub fn segment(bytes: &[u8]) {
     let valid = block::encode(std::slice::from_ref(&record)).0.concat();
     for before in [bytes, &block::seal(bytes)] {
         let segment = [before, &valid].concat();
-        assert_eq!(Blocks::new(&segment).flatten().last().as_ref(), Some(&record));
+        assert_eq!(Blocks::<Record>::new(&segment).flatten().last().as_ref(), Some(&record));
     }
 }
 

@@ -1,12 +1,20 @@
 //! Tests of the spool on a real file system.
 
-use std::{collections::BTreeSet, io::Write, path::Path};
+use std::{
+    collections::BTreeSet,
+    fs,
+    io::{self, Write},
+    path::{Path, PathBuf},
+};
 
-use link::protocol::SeriesReport;
+use link::{
+    protocol::{Record, SeriesReport, Status},
+    spool::{MAX_MEMORY_BYTES, MAX_READ_ATTEMPTS, block},
+};
 use model::{Metrics, Outcome, ResourceId, WallTime, agent::LateResult};
 use rand::{Rng, RngExt, SeedableRng, rngs::StdRng};
 
-use super::*;
+use super::{Batch, Spool};
 
 pub(crate) fn result(id: i64, has_passed: bool) -> Record {
     Record::Result(LateResult {
@@ -194,7 +202,8 @@ fn random_histories_with_crashes_deliver_in_order_and_count_every_loss() {
     let mut random = seeded();
     for history in 0..20 {
         let (directory, is_small) = (directory(), history % 2 == 0);
-        let open = || Spool::open(directory.path().into(), if is_small { 0 } else { 8 << 20 });
+        let max_bytes = if is_small { 64 << 10 } else { 8 << 20 };
+        let open = || Spool::open(directory.path().into(), max_bytes);
         let (mut spool, mut in_flight) = (open(), None);
         let (mut next, mut dropped, mut stored) = (0, 0, Vec::new());
         for _ in 0..120 {
@@ -216,7 +225,7 @@ fn random_histories_with_crashes_deliver_in_order_and_count_every_loss() {
                     (spool, in_flight) = (open(), None);
                 }
             }
-            assert!(spool.status().spool_bytes <= spool.max_bytes);
+            assert!(spool.status().spool_bytes <= max_bytes);
         }
         stored.extend(drain(&mut spool));
         let mut seen = BTreeSet::new();

@@ -89,9 +89,14 @@ impl Dispatcher {
                 Some(format!("not notified: {}", reason.render(reader)))
             }
             ("pending", Some(since), None) => Some(format!(
-                "it has been pending for {}, and fires after {}",
+                "it has been pending for {}, and fires after {}{}",
                 Millis(now.since(since.wall).0 / 1_000 * 1_000),
-                alert.hold
+                alert.hold,
+                if alert.waits_for_dependencies {
+                    ", or sooner if its dependencies pass a check"
+                } else {
+                    ""
+                }
             )),
             ("resolved", ..) => alert.times().1.map(|at| format!("it ended at {at}")),
             _ => mute_reason.map(|mute_reason| {

@@ -220,6 +220,11 @@ impl Dispatcher {
         }
     }
 
+    /// Notifies the receivers of an alert again, as for a new fault.
+    pub fn notify_again(&mut self, id: Fingerprint) {
+        self.page_again(id, false);
+    }
+
     fn page_again(&mut self, id: Fingerprint, was_acknowledged: bool) {
         let Some(alert) = self.alerts.get_mut(&id) else { return };
         // The routes of a former peak must not be woken for a fault that is below it.

@@ -58,6 +58,13 @@ impl Dispatcher {
         ids.filter_map(|id| Some((*id, self.alerts.get(id)?))).find(|(_, alert)| alert.is_firing())
     }
 
+    /// Returns the pending or firing alert with this [`DesiredAlert::subject`].
+    #[must_use]
+    pub fn active_about(&self, subject: Fingerprint) -> Option<&Alert> {
+        let ids = self.by_identity.get(&subject)?.iter();
+        ids.filter_map(|id| self.alerts.get(id)).find(|alert| alert.active.is_some())
+    }
+
     /// Creates the record of a new alert.
     pub(super) fn create(&mut self, desired: &DesiredAlert) -> Fingerprint {
         let mut id = Fingerprint::of(&desired.labels);

@@ -58,6 +58,7 @@ impl Dispatcher {
         let alert = self.alerts.get_mut(&id)?;
         if (&alert.annotations, &alert.value, &alert.link, alert.hold)
             != (&desired.annotations, &desired.value, &desired.generator_url, desired.pending_for)
+            || alert.waits_for_dependencies != desired.waits_for_dependencies
         {
             self.dirty.texts.insert(id);
         }

@@ -9,10 +9,11 @@ use axum::{
 };
 use model::{NodeId, Term};
 use raft::{
-    GroupReport, NodeDescription, NodeRecord, NodeReport, NodeStanding, ShardStatus, Shards, Survey,
+    Fitness, GroupReport, NodeDescription, NodeRecord, NodeReport, NodeStanding, ShardStatus,
+    Shards, Survey,
 };
 
-use super::restart_lock::turns_view;
+use super::{fault_tolerance, restart_lock::turns_view, voters::too_few_nodes};
 use crate::{
     access::RequestContext, error::ApiError, headers::Stamp, query::NoQuery, state::ApiState,
 };
@@ -43,12 +44,22 @@ fn cluster_view(shards: &Shards, survey: &Survey, config_drift: Vec<String>) -> 
         let group = group_view(survey, Shards::group_number(status.shard));
         cluster_shard_view(&status, group)
     });
+    let fitness = shards.fitness(survey);
+    let records = known_nodes(shards, survey);
+    let mut nodes = nodes(&records, survey, shards.shard_count());
+    for node in &mut nodes {
+        let reason = fitness.get(&node.node_id).and_then(Fitness::reason);
+        node.unfit = reason.map(|handicap| handicap.describe().to_owned());
+    }
+    let tolerance = survey.fault_tolerance(&records, shards.shard_count());
+    let warning = too_few_nodes(shards, store::voters::get(shards));
     ClusterView {
         id: cluster.id.to_string(),
         name: cluster.name.clone(),
         incarnation: cluster.incarnation,
         node_id: shards.node_id(),
-        nodes: nodes(&known_nodes(shards, survey), survey, shards.shard_count()),
+        fault_tolerance: fault_tolerance::view(tolerance, &nodes, warning),
+        nodes,
         meta: group_view(survey, 0),
         shards: rows.collect(),
         moves: moves.iter().map(ToString::to_string).collect(),
@@ -112,6 +123,7 @@ fn node(
         lag: lags.max(),
         disk_free: disk.map(|disk| disk.free),
         disk_full: disk.is_some_and(|disk| disk.full),
+        unfit: None,
     }
 }
 
@@ -181,6 +193,7 @@ mod tests {
             started,
             ready,
             move_details: Vec::new(),
+            strain: raft::Strain::default(),
         };
         let reports = BTreeMap::from([(node, report)]);
         let unreachable = BTreeMap::from([(NodeId(2), "refused".to_owned())]);

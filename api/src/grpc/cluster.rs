@@ -173,6 +173,7 @@ fn to_proto(view: ClusterView) -> v1::GetClusterResponse {
         move_details: _,
         turns,
         config_drift,
+        fault_tolerance: _,
     } = view;
     v1::GetClusterResponse {
         id,
@@ -212,6 +213,7 @@ fn node(view: ClusterNodeView) -> v1::ClusterNode {
         lag: view.lag,
         disk_free: view.disk_free,
         disk_full: view.disk_full,
+        unfit: view.unfit,
     }
 }
 

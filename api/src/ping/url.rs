@@ -13,7 +13,7 @@ use model::{Resource, ResourceId};
 use raft::{Consistency, JobEvent, Rejection};
 use tokio::time::timeout;
 
-use super::{GET_PING, PREFIX, key::key_of, record};
+use super::{GET_PING, PREFIX, check_reply, key::key_of};
 use crate::{
     access::{Object, RequestContext},
     error::{ApiError, rejection_error},
@@ -104,7 +104,8 @@ pub(crate) async fn rotate_ping(
     // Checks the caller's scope and the kind of the check.
     show(&api, &id, &base).await?;
     api.write_audit_record(Object { name: id.as_str(), ..Object::default() }).await?;
-    record(&api, &id, JobEvent::KeyRotated).await?;
+    let committed = api.shards().record_job_event(id.clone(), JobEvent::KeyRotated, None).await?;
+    check_reply(&committed, &id)?;
     show(&api, &id, &base).await
 }
 

@@ -10,7 +10,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use model::Millis;
-use raft::{Rejection, Reply};
+use raft::{Command, Push, Rejection, Reply};
 
 use super::{
     check_in_scope, observation, short_name,
@@ -23,6 +23,7 @@ use crate::{
     headers::IdempotencyKey,
     path::ResourcePath,
     query::NoQuery,
+    state::ApiState,
 };
 
 /// Maximum number of times that an observation without a timestamp is moved after the previous one. Concurrent
@@ -77,7 +78,9 @@ pub(crate) async fn push_observation(
             }
         }
     };
-    let Written { applied: response, headers } = Written::of(&api, &key, &id, write).await?;
+    let written = Written::of(&api, &key, &id, write).await;
+    let Written { applied: response, headers } =
+        written.inspect_err(|error| apply_if_uncommitted(&api, &push, error))?;
     let observed_at = push.observed_at;
     match response.reply {
         Reply::Pushed { revision } => {
@@ -93,4 +96,12 @@ fn suggest_ping(error: ApiError) -> ApiError {
     let detail = "send uncompressed JSON with `Content-Type: application/json`, or use the resource's `ping_url`, \
         which takes any GET or POST";
     if error.kind() == Kind::MediaType { ApiError::new(Kind::MediaType, detail) } else { error }
+}
+
+/// Lets this node page from memory for a report that failed because nothing can be committed.
+pub(super) fn apply_if_uncommitted(api: &ApiState, push: &Push, error: &ApiError) {
+    if matches!(error.kind(), Kind::Unavailable | Kind::OutcomeUnknown | Kind::DiskFull) {
+        let shard = api.shards().shard_of(&push.resource);
+        api.shards().apply_locally(shard, Command::Push(Box::new(push.clone())));
+    }
 }

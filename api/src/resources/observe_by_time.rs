@@ -8,7 +8,9 @@ use raft::{Committed, ProposeError, Push, Rejection, Reply};
 use serde_json::Value;
 use tokio::time::{sleep, timeout};
 
-use super::{check_in_scope, observation, short_name, write::unexpected};
+use super::{
+    check_in_scope, observation, observe::apply_if_uncommitted, short_name, write::unexpected,
+};
 use crate::{
     error::{ApiError, Kind, rejection_error},
     state::ApiState,
@@ -30,7 +32,7 @@ pub(crate) async fn observe_by_time(
     let send = |observed_at| api.shards().push(Push { observed_at, ..push.clone() }, None);
     let pushed = retry_until_known(shard, &mut at, observation::has_timestamp(body), send);
     let outcome = timeout(api.limits().write_timeout(), pushed).await;
-    match outcome {
+    let result = match outcome {
         Ok(Ok(None | Some(Reply::Pushed { .. }))) => Ok(()),
         Ok(Ok(Some(Reply::Rejected(reason)))) => Err(rejection_error(&reason, id)),
         Ok(Ok(Some(other))) => Err(unexpected(&other)),
@@ -39,7 +41,8 @@ pub(crate) async fn observe_by_time(
             Err(ApiError::new(Kind::OutcomeUnknown, detail))
         }
         Ok(Err(error)) => Err(error.into()),
-    }
+    };
+    result.inspect_err(|error| apply_if_uncommitted(api, &push, error))
 }
 
 /// Retries until the outcome is known. Returns `None` if an earlier attempt with an unknown outcome had succeeded. An

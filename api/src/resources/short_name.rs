@@ -26,9 +26,10 @@ pub(crate) async fn resolve(api: &ApiState, given: &ResourceId) -> Result<Resour
     if found.is_empty() {
         return Ok(given.clone());
     }
-    // The exact id takes precedence even if this replica has not applied its declaration yet.
-    let exact = api.shards().get(given, Consistency::Linearizable).await?;
-    if api.caller().scope().find(exact.value).is_some() {
+    // The exact id takes precedence even if this replica has not applied its declaration yet. Without a quorum
+    // the replica decides, so that this node can still page for the report.
+    let exact = api.shards().get(given, Consistency::Linearizable).await.ok();
+    if exact.is_some_and(|exact| api.caller().scope().find(exact.value).is_some()) {
         return Ok(given.clone());
     }
     if let [only] = found.as_slice() {

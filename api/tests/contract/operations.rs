@@ -80,6 +80,23 @@ async fn the_cluster_is_shown_as_the_node_sees_it() {
     assert_eq!(resources, 1);
 }
 
+#[tokio::test]
+async fn the_number_of_voters_is_stored_and_waits_for_enough_nodes() {
+    const VOTERS: &str = "/api/v1/cluster/voters";
+    let app = App::start().await;
+    for invalid in [json!({}), json!({"voters": 4}), json!({"voters": "5"})] {
+        assert_eq!(app.json("PUT", VOTERS, &[], &invalid).await.status, 400, "{invalid}");
+    }
+    assert_eq!(app.get(VOTERS).await.json(), json!({"voters": 3, "warning": null}));
+    let set = app.json("PUT", VOTERS, &[], &json!({"voters": 5})).await.json();
+    assert_eq!(set["voters"], 5);
+    assert_eq!(app.get(VOTERS).await.json(), set);
+    let tolerance = &app.get("/api/v1/cluster").await.json()["fault_tolerance"];
+    assert_eq!(tolerance["nodes"], 0);
+    let warning = set["warning"].as_str().unwrap();
+    assert!(tolerance["summary"].as_str().unwrap().ends_with(warning), "{tolerance}");
+}
+
 fn sink(name: &str, can_be_reset: bool) -> SinkHealth {
     SinkHealth {
         name: name.to_owned(),

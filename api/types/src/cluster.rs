@@ -6,7 +6,10 @@ use model::{
     rollup::ClusterHealth,
 };
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
+use utoipa::{
+    ToSchema,
+    openapi::schema::{Object, ObjectBuilder, Type},
+};
 
 use crate::schema::health_status_schema;
 
@@ -99,6 +102,9 @@ pub struct ClusterView {
     /// Sections that differ between the nodes' own files although they must agree, one line each, with the nodes.
     #[serde(default)]
     pub config_drift: Vec<String>,
+    /// The further losses after which `meta` and every shard still have a quorum.
+    #[serde(default)]
+    pub fault_tolerance: FaultToleranceView,
 }
 
 impl ClusterView {
@@ -110,6 +116,49 @@ impl ClusterView {
         }
         self.move_details.iter().map(Move::from).collect()
     }
+}
+
+/// The losses that the present voters survive. Unreachable nodes count as already lost.
+#[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[schema(as = ClusterFaultTolerance)]
+pub struct FaultToleranceView {
+    /// Number of nodes that may fail together, whichever they are; null if a Raft group has no quorum.
+    #[schema(required)]
+    pub nodes: Option<usize>,
+    /// Reachable nodes whose loss alone is not survived.
+    #[schema(value_type = Vec<u64>)]
+    pub critical_nodes: Vec<NodeId>,
+    /// Regions whose loss alone is survived.
+    pub regions: Vec<String>,
+    /// Regions whose loss alone is not survived.
+    pub critical_regions: Vec<String>,
+    /// The same, for people.
+    pub summary: String,
+}
+
+/// The number of voters that each shard should have.
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[schema(as = ClusterVoters)]
+pub struct VotersView {
+    /// 3 or 5.
+    pub voters: usize,
+    /// Set if there are too few active nodes for five voters.
+    #[schema(required)]
+    pub warning: Option<String>,
+}
+
+/// A change of the number of voters per shard.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+#[schema(as = ClusterVotersRequest)]
+pub struct VotersRequest {
+    /// 3 or 5.
+    #[schema(schema_with = voters_schema)]
+    pub voters: usize,
+}
+
+fn voters_schema() -> Object {
+    ObjectBuilder::new().schema_type(Type::Integer).enum_values(Some([3, 5])).build()
 }
 
 /// The move of one Raft group's replicas or leader, or the count of the queued groups.
@@ -176,6 +225,9 @@ pub struct ClusterNodeView {
     pub disk_free: Option<u64>,
     /// True if the disk is full, so that the node rejects writes.
     pub disk_full: bool,
+    /// The reason why other nodes are preferred as leaders, such as "has been short of CPU"; absent if the node is fit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unfit: Option<String>,
 }
 
 /// Membership of a Raft group.

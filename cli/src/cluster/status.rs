@@ -92,11 +92,27 @@ fn format_status(cluster: &ClusterView, output: &Output) -> String {
     summary.push_str(&output.table(&nodes(cluster)));
     summary.push('\n');
     summary.push_str(&output.table(&shards(cluster)));
+    summary.push_str(&format_unfit_nodes(cluster));
+    // Nodes up to version 0.4.0 do not send it.
+    if !cluster.fault_tolerance.summary.is_empty() {
+        summary += &format!("\n{}\n", dash(&cluster.fault_tolerance.summary));
+    }
     summary.push_str(&format_moves(cluster));
     summary.push_str(&format_restart_lock(cluster));
     if !cluster.config_drift.is_empty() {
         summary.push_str("\nWarning: configuration drift; give the nodes the same settings:\n");
         summary.extend(cluster.config_drift.iter().map(|line| format!("  {}\n", dash(line))));
+    }
+    summary
+}
+
+/// Explains why nodes lead no shards.
+fn format_unfit_nodes(cluster: &ClusterView) -> String {
+    let mut summary = String::new();
+    for node in cluster.nodes.iter().filter(|node| node.leads == 0) {
+        if let Some(reason) = &node.unfit {
+            summary += &format!("\n{} leads no shards: it {}\n", dash(&node.name), dash(reason));
+        }
     }
     summary
 }
@@ -255,6 +271,7 @@ mod tests {
         fixture(&json!({"id": "u", "name": "home", "meta": shard(0, Some(1)),
             "nodes": [node(1, "n1", None), node(2, "n2", Some("it cannot be reached"))],
             "shards": [shard(0, Some(1)), shard(1, None), shard(2, Some(1))],
+            "fault_tolerance": {"summary": "It survives the loss of any one region."},
             "turns": {"node_id": 2, "since": "2026-01-01T00:00:00Z", "waiting": [1]},
             "moves": ["shard 1: add a learner", "meta: blocked: full", "shard 0: blocked: full",
                 "shard 2: blocked: full", "9 more groups are queued"]}))
@@ -270,10 +287,23 @@ mod tests {
         has("meta    n1      n1 n2   -         4     -\n");
         has("0,2     n1      n1 n2   -         4     20\n");
         has("1       none    n1 n2   -         4     10\n");
+        has("\nIt survives the loss of any one region.\n");
         has("Moving:\n  shard 1: add a learner\n  meta, shards 0,2: blocked: full\n");
         has("\n  9 more groups are queued\n");
         has(
             "\nn2 holds the restart lock since 2026-01-01T00:00:00Z\n\nWaiting to be restarted: n1\n",
+        );
+    }
+
+    #[test]
+    fn status_says_why_a_node_leads_no_shards() {
+        let mut cluster = cluster();
+        cluster.nodes[0].unfit = Some("has been short of CPU".to_owned());
+        assert_eq!(format_unfit_nodes(&cluster), "", "it still leads");
+        cluster.nodes[0].leads = 0;
+        assert_eq!(
+            format_unfit_nodes(&cluster),
+            "\nn1 leads no shards: it has been short of CPU\n"
         );
     }
 

@@ -12,6 +12,10 @@ image:
 # Number of pods per region. Three pods tolerate the loss of one.
 replicas: 3
 
+# Voters of each shard: 3, or 5 to tolerate the loss of any two pods, which takes five pods in total. It only applies
+# to a new cluster. For an existing one, run `bellwether cluster voters 5`.
+voters: 3
+
 # Creates one StatefulSet per region, on the Kubernetes nodes whose topology.kubernetes.io/region label matches:
 #   - { name: eu-1, replicas: 2 }     `replicas` defaults to the value above
 # If empty, there is one StatefulSet, which runs on any nodes. Choose before installing: later you can append regions,

@@ -20,6 +20,8 @@ pub(super) const CLUSTER: Key = Key::new(
     ValueType::Object(&[
         Key::new("name", NAME, "Name of the cluster. Must be the same on all nodes.").defaults_to("bellwether"),
         Key::new("shards", ValueType::Integer(1, 256), "Number of shards that resources are split into. Fixed when the cluster is created.").defaults_to("16"),
+        Key::new("voters", ValueType::Integer(3, 5), "Voters of each shard in a new cluster: 3, or 5 to survive the loss of any two nodes. \
+             Change it later with `bellwether cluster voters`.").defaults_to("3"),
         Key::new("founder", NAME, "Node that bootstraps the cluster once all `peers` report that they belong to none. \
              If absent, run `bellwether cluster init`."),
         Key::new("replace_lost", ValueType::Bool, "Let a node with an empty `data_dir` replace an unreachable node with the same name and key. \
@@ -116,6 +118,8 @@ pub(crate) struct Cluster {
     pub(crate) name: String,
     /// The number of shards. It is read at bootstrap and fixed afterwards.
     pub(crate) shards: u32,
+    /// The number of voters per shard. It is read at bootstrap and replicated afterwards.
+    pub(crate) voters: usize,
     /// The node that bootstraps the cluster automatically, if any.
     pub(crate) founder: Option<String>,
     /// If true, a node with the certificate of an unreachable member replaces that member automatically.
@@ -240,6 +244,7 @@ pub(super) fn cluster(table: &Table<'_>, data_dir: &Path) -> Cluster {
     Cluster {
         name: table.written("name").or_else(of_quick_start).unwrap_or_else(|| table.value("name")),
         shards: table.value("shards"),
+        voters: table.parse("voters", store::voters::parse).unwrap_or(store::voters::DEFAULT),
         founder: table.get("founder"),
         replace_lost: table.value("replace_lost"),
     }

@@ -42,6 +42,15 @@ impl Files {
 }
 
 #[test]
+fn a_shard_has_three_or_five_voters() {
+    let files = |text| Files::new(&[("b.yaml", text)]);
+    assert_eq!(files("cluster: { name: home }\n").load().cluster.voters, 3);
+    assert_eq!(files("cluster: { voters: 5 }\n").load().cluster.voters, 5);
+    let problems = files("cluster: { voters: 4 }\n").problems();
+    assert_eq!(problems, ["b.yaml:1: cluster.voters: expected 3 or 5"]);
+}
+
+#[test]
 fn every_problem_is_listed_at_once_with_its_line_and_key() {
     let files = Files::new(&[(
         "b.yaml",

@@ -5,6 +5,7 @@ mod join;
 mod links;
 mod lost;
 mod member;
+mod removal;
 mod renewal;
 mod waiting;
 
@@ -13,7 +14,7 @@ use std::net::SocketAddr;
 use api::Certificates;
 use model::NodeId;
 use net::{Credentials, Links, Listener, PeerMetrics, tls::TlsError};
-use raft::{JoinAssignment, NodeDescription};
+use raft::{JoinAssignment, NodeDescription, ProposeError, Shards};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
@@ -109,6 +110,18 @@ fn facts(config: &Config, listening: SocketAddr) -> NodeDescription {
         api,
         version: env!("CARGO_PKG_VERSION").to_owned(),
     }
+}
+
+/// Stores `cluster.voters` in a new cluster. Call this before [`Member::start`]: a cluster counts as new until its first
+/// node has registered, so that a start that was interrupted does not lose the value.
+pub(super) async fn bootstrap_voters(shards: &Shards, voters: usize) -> Result<(), ProposeError> {
+    // A node that has just joined knows no nodes either.
+    let is_leader = shards.meta_role().borrow().is_leader();
+    let is_new = is_leader && shards.nodes().is_empty();
+    if is_new && voters != store::voters::get(shards) {
+        store::voters::set(shards, voters).await?;
+    }
+    Ok(())
 }
 
 /// Returns the metadata of a node without peers.

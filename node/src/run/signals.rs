@@ -10,6 +10,7 @@ use tokio::{
     signal::unix::{Signal, SignalKind, signal},
     task::JoinHandle,
 };
+use tokio_util::sync::CancellationToken;
 use tracing::{error, info};
 
 /// Stop signals within this time of the first one count as duplicates.
@@ -20,6 +21,8 @@ pub(super) struct Signals {
     terminate: Signal,
     interrupt: Signal,
     hang_up: Signal,
+    /// Cancelled when the node is removed from the cluster, which stops it as a signal does.
+    pub(super) removed: CancellationToken,
     /// The task that exits the process on a stop signal while the node is loading.
     loading: Option<JoinHandle<()>>,
 }
@@ -30,6 +33,7 @@ impl Signals {
             terminate: signal(SignalKind::terminate())?,
             interrupt: signal(SignalKind::interrupt())?,
             hang_up: signal(SignalKind::hangup())?,
+            removed: CancellationToken::new(),
             loading: None,
         })
     }
@@ -67,6 +71,7 @@ impl Signals {
             tokio::select! {
                 _ = self.terminate.recv() => return,
                 _ = self.interrupt.recv() => return,
+                () = self.removed.cancelled() => return,
                 _ = self.hang_up.recv() => {
                     // Do not await the reload, so that stop signals are still handled. Its outcome is logged and
                     // counted.

@@ -87,6 +87,10 @@ impl<D: Driver> Check for Settings<D> {
         used.extend(destinations.into_iter().filter_map(pair));
         used
     }
+
+    fn is_repeatable(&self) -> bool {
+        true
+    }
 }
 
 /// Rejects conflicting keys for the password and TLS.

@@ -14,6 +14,8 @@ pub(crate) type AdmitFn =
     Arc<dyn Fn(NodeId, &str, &CertIdentity) -> Result<PeerMembership, String> + Send + Sync>;
 /// Returns the reason a certificate is banned, if it is.
 pub(crate) type BanCheck = Arc<dyn Fn(&CertIdentity) -> Option<String> + Send + Sync>;
+/// Returns true if the node with this id was removed.
+pub(crate) type RemovalCheck = Arc<dyn Fn(NodeId) -> bool + Send + Sync>;
 /// Called when a node becomes reachable again.
 pub(crate) type ReachedFn = Arc<dyn Fn(NodeId) + Send + Sync>;
 /// Decides a join request, given the request and the sender's certificate.
@@ -33,6 +35,8 @@ pub struct Host {
     pub admit: AdmitFn,
     /// Identifies removed nodes.
     pub ban_reason: BanCheck,
+    /// Lets a removed node find that out.
+    pub is_removed: RemovalCheck,
     /// Is notified when a peer becomes reachable.
     pub on_reachable: ReachedFn,
     /// Handles join requests.

@@ -68,6 +68,27 @@ pub async fn query_membership(
     query_node(credentials, address).await.map(|node_info| (node_info.name, node_info.standing))
 }
 
+/// Queries the node at `address` about the removal of `node`. Returns that node's certificate identity if it confirms it.
+///
+/// # Errors
+///
+/// Fails if the node is unreachable, or runs version 0.4.0 or older.
+pub async fn query_removal(
+    credentials: &Credentials,
+    address: &str,
+    cluster: &ClusterIdentity,
+    node: NodeId,
+) -> Result<Option<CertIdentity>, DialError> {
+    let request = proto::RemovalRequest {
+        cluster_id: cluster.id.to_string(),
+        incarnation: cluster.incarnation,
+        node: node.0,
+    };
+    let PeerConnection { mut client, caller } = client::open(credentials, address).await?;
+    let reply = with_timeout(address, client.removal(request)).await?;
+    Ok(reply.removed.then(|| caller.certificate.identity.clone()))
+}
+
 /// A node's name, membership status and certificate identity.
 pub(crate) struct QueriedNode {
     pub(crate) name: String,

@@ -35,7 +35,7 @@ pub use client::DialError;
 pub use dial::Dialer;
 pub use hello::{LocalNode, PeerRejection};
 pub use host::{Host, Joined, Joining, Member, Outcome, Standing};
-pub use join::{query_membership, request_join};
+pub use join::{query_membership, query_removal, request_join};
 pub use links::{LinkState, Links};
 pub use listen::{ListenError, Listener};
 pub use metrics::PeerMetrics;

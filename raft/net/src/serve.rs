@@ -3,6 +3,7 @@
 use std::pin::Pin;
 
 use futures_util::{Stream, StreamExt};
+use model::NodeId;
 use raft::NodeDescription;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
@@ -115,6 +116,21 @@ impl peer_server::Peer for Service {
         };
         let standing = Some(standing);
         Ok(Response::new(proto::StandingReply { name: host.name, standing }))
+    }
+
+    async fn removal(
+        &self,
+        request: Request<proto::RemovalRequest>,
+    ) -> Result<Response<proto::RemovalReply>, Status> {
+        self.caller(&request)?;
+        let proto::RemovalRequest { cluster_id, incarnation, node } = request.into_inner();
+        // A restore reuses node ids.
+        let is_same_cluster = self.links.local_node().is_some_and(|local_node| {
+            local_node.cluster.id.to_string() == cluster_id
+                && local_node.cluster.incarnation == incarnation
+        });
+        let removed = is_same_cluster && (self.host()?.is_removed)(NodeId(node));
+        Ok(Response::new(proto::RemovalReply { removed }))
     }
 }
 

@@ -67,6 +67,7 @@ fn host(name: &str) -> Host {
         ban_reason: Arc::new(|cert_identity| {
             cert_identity.has_name("n9").then(|| "n9 was removed".to_owned())
         }),
+        is_removed: Arc::new(|node| node.0 == 9),
         on_reachable: Arc::new(|_| {}),
         join: Arc::new(|_, _| std::future::ready(Outcome::Waiting).boxed()),
         standing: Arc::new(move || {
@@ -242,6 +243,21 @@ async fn certificate_of_another_node_is_rejected() {
     assert_eq!(outcome, Outcome::Waiting);
     let (name, standing) = query_membership(&thief.credentials, &n1.address).await.unwrap();
     assert_eq!((name.as_str(), matches!(standing, Standing::Member(_))), ("n1", true));
+}
+
+#[tokio::test]
+async fn a_removed_node_is_told_so_only_by_its_own_cluster() {
+    let ca = Pki::new();
+    let n1 = Node::start(&ca, 1, "n1", 7).await;
+    let n9 = Node::start(&ca, 9, "n9", 7).await;
+    let ours = n1.local_node.cluster.clone();
+    let mut restored = ours.clone();
+    restored.incarnation += 1;
+    for (cluster, node, is_removed) in [(&ours, 9, true), (&ours, 2, false), (&restored, 9, false)]
+    {
+        let witness = crate::query_removal(&n9.credentials, &n1.address, cluster, NodeId(node));
+        assert_eq!(witness.await.unwrap().is_some(), is_removed);
+    }
 }
 
 #[tokio::test]

@@ -127,7 +127,7 @@ fn declare(
     }
 }
 
-fn apply_observation(
+pub(super) fn apply_observation(
     context: &mut Context<'_>,
     mut resource: Resource,
     source_observation: SourceObservation,

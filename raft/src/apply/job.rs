@@ -2,7 +2,9 @@
 //!
 //! Invariant: no schedule is evaluated here, so replicas agree whatever their time zone databases say.
 
-use model::{Metrics, Millis, Outcome, Resource, ResourceId, health::Input, heartbeat::Moment};
+use model::{
+    Metrics, Millis, Outcome, Resource, ResourceId, WallTime, health::Input, heartbeat::Moment,
+};
 
 use super::{Context, events, push};
 use crate::command::{JobEvent, Push, Rejection, Reply};
@@ -19,6 +21,7 @@ pub(super) fn apply(context: &mut Context<'_>, id: &ResourceId, event: &JobEvent
     }
     match event {
         JobEvent::Finished(outcome) => return report(context, &resource, outcome.clone()),
+        JobEvent::Late { at, outcome } => return replay(context, resource, *at, outcome.clone()),
         JobEvent::Started => {
             resource.state.job.get_or_insert_default().started = Some(now(context));
             context.update(resource);
@@ -32,6 +35,8 @@ pub(super) fn apply(context: &mut Context<'_>, id: &ResourceId, event: &JobEvent
             restart(context, &mut resource);
             context.update(resource);
         }
+        // The leader decided this before it recorded the full disk, and so without the time for retries.
+        JobEvent::Missed { .. } if has_full_disk_just_ended(context) => {}
         JobEvent::Missed { generation, job, due, reason } => {
             if resource.identity.generation == *generation
                 && resource.state.job.as_ref() == Some(job)
@@ -52,15 +57,53 @@ pub(super) fn restart(context: &Context<'_>, resource: &mut Resource) {
 }
 
 /// Ends the current run, and adds its duration to the reported metrics.
-pub(super) fn finish(context: &Context<'_>, resource: &mut Resource, metrics: Metrics) -> Metrics {
+pub(super) fn finish(resource: &mut Resource, metrics: Metrics, at: Moment) -> Metrics {
     let Some(job) = &mut resource.state.job else { return metrics };
-    (job.settled, job.before_miss) = (now(context), None);
-    match job.started.take().filter(|_| metrics.get(DURATION).is_none()) {
-        Some(at) => {
-            metrics.with(DURATION, context.now().since(at.shard).as_duration().as_secs_f64())
+    // A late report must not reopen the runs that were recorded as missed meanwhile.
+    if at.shard >= job.settled.shard {
+        job.settled = at;
+    }
+    job.before_miss = None;
+    let started = job.started.take().filter(|started| started.shard <= at.shard);
+    match started.filter(|_| metrics.get(DURATION).is_none()) {
+        Some(started) => {
+            metrics.with(DURATION, at.shard.since(started.shard).as_duration().as_secs_f64())
         }
         None => metrics,
     }
+}
+
+/// Applies a ping that a node received at `at`, unless the job has reported since.
+fn replay(
+    context: &mut Context<'_>,
+    mut resource: Resource,
+    at: WallTime,
+    outcome: Option<Outcome>,
+) -> Reply {
+    let now = now(context);
+    // The ping was acknowledged, so a node's wrong clock must not get it rejected.
+    let at = if at > now.wall.plus(push::MAX_CLOCK_SKEW) { now.wall } else { at };
+    let received = Moment { shard: now.shard.minus(now.wall.since(at)), wall: at };
+    if let Some(outcome) = outcome {
+        let resource = resource.id().clone();
+        let push = Push { resource, outcome, metrics: Metrics::default(), observed_at: at };
+        return push::apply_received_at(context, &push, received);
+    }
+    let pushed_at = resource.state.pushed_at;
+    let job = resource.state.job.get_or_insert_default();
+    let known = [pushed_at, job.started.map(|started| started.wall)];
+    let latest = known.into_iter().flatten().fold(job.settled.wall, Ord::max);
+    if at <= latest {
+        return Reply::Rejected(Rejection::Older(latest));
+    }
+    job.started = Some(received);
+    context.update(resource);
+    Reply::Done
+}
+
+fn has_full_disk_just_ended(context: &Context<'_>) -> bool {
+    let head = &context.state.head;
+    head.writable_since() == head.time && head.time > head.term_began
 }
 
 fn report(context: &mut Context<'_>, resource: &Resource, outcome: Outcome) -> Reply {
@@ -105,6 +148,6 @@ fn miss(context: &mut Context<'_>, mut resource: Resource, due: Moment, reason: 
     events::evaluate(context, resource, input);
 }
 
-fn now(context: &Context<'_>) -> Moment {
+pub(super) fn now(context: &Context<'_>) -> Moment {
     Moment { shard: context.now(), wall: context.leader_clock() }
 }

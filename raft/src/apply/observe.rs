@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use model::{
-    Metrics, Miss, Outcome, Resource, WallTime,
+    Metrics, Miss, Resource, WallTime,
     change::{self, CHANGE_RULES, FAILOVER},
     health::Input,
     pause,
@@ -54,29 +54,28 @@ fn apply_report(context: &mut Context<'_>, report: &Report) -> ReportReply {
         ReportBody::Unchecked { reason, detail } => {
             parked(context, resource, slot, (*reason, detail.clone()))
         }
-        ReportBody::Result { outcome, metrics, observed_at }
-        | ReportBody::Diagnosed { outcome, metrics, observed_at, .. } => {
-            resource.state.diagnosis = match &report.body {
-                ReportBody::Diagnosed { diagnosis, .. } => Some(Arc::clone(diagnosis)),
-                _ => resource.state.diagnosis.map(|last| Arc::new(last.unreachable())),
-            };
-            let seen = (outcome.clone().sanitized(), metrics.clone().sanitized());
-            result(context, resource, slot, seen, *observed_at)
+        ReportBody::Result { outcome, .. } | ReportBody::Diagnosed { outcome, .. } => {
+            let result = if outcome.is_passed() { SlotResult::Ok } else { SlotResult::Failed };
+            end_slot(context, &mut resource, slot, result)
+                .map(|()| conclude(context, resource, &report.body))
         }
     };
     outcome.map_or_else(ReportReply::Stale, |()| ReportReply::Accepted)
 }
 
-fn result(
-    context: &mut Context<'_>,
-    mut resource: Resource,
-    slot: (u32, u64),
-    (outcome, metrics): (Outcome, Metrics),
-    observed_at: WallTime,
-) -> Result<(), String> {
-    let slot_result = if outcome.is_passed() { SlotResult::Ok } else { SlotResult::Failed };
-    end_slot(context, &mut resource, slot, slot_result)?;
-    record_metrics(context, &mut resource, &metrics, observed_at);
+/// Evaluates the result of a check.
+pub(super) fn conclude(context: &mut Context<'_>, mut resource: Resource, body: &ReportBody) {
+    let (ReportBody::Result { outcome, metrics, observed_at }
+    | ReportBody::Diagnosed { outcome, metrics, observed_at, .. }) = body
+    else {
+        return;
+    };
+    resource.state.diagnosis = match body {
+        ReportBody::Diagnosed { diagnosis, .. } => Some(Arc::clone(diagnosis)),
+        _ => resource.state.diagnosis.map(|last| Arc::new(last.unreachable())),
+    };
+    let (outcome, metrics) = (outcome.clone().sanitized(), metrics.clone().sanitized());
+    record_metrics(context, &mut resource, &metrics, *observed_at);
     if let Some(title) = failover(context, &resource) {
         resource_change::detected(context, &mut resource, FAILOVER, &title);
     }
@@ -86,7 +85,6 @@ fn result(
         Input::Observed(outcome, metrics)
     };
     events::evaluate(context, resource, input);
-    Ok(())
 }
 
 /// Compares a new diagnosis with the stored one.

@@ -3,7 +3,7 @@
 //! The first report closes the slot; later ones still affect health (SEMANTICS 6). `observed_at` must increase and be
 //! at most five minutes in the future (SEMANTICS 20).
 
-use model::{Millis, health::Input, slots::SlotResult};
+use model::{Millis, health::Input, heartbeat::Moment, slots::SlotResult};
 
 use super::{Context, events, job, observe};
 use crate::command::{Push, Rejection, Reply};
@@ -11,13 +11,19 @@ use crate::command::{Push, Rejection, Reply};
 pub(super) const MAX_CLOCK_SKEW: Millis = Millis::from_secs(300);
 
 pub(super) fn apply(context: &mut Context<'_>, push: &Push) -> Reply {
-    match apply_push(context, push) {
+    let now = job::now(context);
+    apply_received_at(context, push, now)
+}
+
+/// Applies a report that reached a node at `received`, the time from which the job's next run is expected.
+pub(super) fn apply_received_at(context: &mut Context<'_>, push: &Push, received: Moment) -> Reply {
+    match apply_push(context, push, received) {
         Ok(()) => Reply::Pushed { revision: context.revision },
         Err(rejection) => Reply::Rejected(rejection),
     }
 }
 
-fn apply_push(context: &mut Context<'_>, push: &Push) -> Result<(), Rejection> {
+fn apply_push(context: &mut Context<'_>, push: &Push, received: Moment) -> Result<(), Rejection> {
     let resource = context.resource(&push.resource).cloned().ok_or(Rejection::NotFound)?;
     if resource.spec.check.is_probed() {
         return Err(Rejection::NotPush);
@@ -32,7 +38,7 @@ fn apply_push(context: &mut Context<'_>, push: &Push) -> Result<(), Rejection> {
         return Err(Rejection::Older(previous));
     }
     let mut resource = (*resource).clone();
-    let metrics = job::finish(context, &mut resource, push.metrics.clone()).sanitized();
+    let metrics = job::finish(&mut resource, push.metrics.clone(), received).sanitized();
     let outcome = push.outcome.clone().sanitized();
     resource.state.pushed_at = Some(push.observed_at);
     let slot_result = if outcome.is_passed() { SlotResult::Ok } else { SlotResult::Failed };

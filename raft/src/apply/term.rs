@@ -3,7 +3,10 @@
 use model::{Millis, Miss, ShardTime, WallTime, health::PUSH_RULES};
 
 use super::{Context, clock, uptime};
-use crate::{command::Stamp, state::Head};
+use crate::{
+    command::{Command, Proposal},
+    state::Head,
+};
 
 /// Upper bound of a stamp's elapsed time. A larger value from a faulty leader would saturate the group's time and stop
 /// it.
@@ -16,7 +19,8 @@ const MAX_PUSH_GRACE_RENEWAL: Millis = Millis::from_secs(300);
 const MIN_OUTAGE: Millis = Millis::from_secs(30);
 
 /// Advances time according to the entry's stamp. Time never moves backwards.
-pub(super) fn advance(context: &mut Context<'_>, stamp: &Stamp) {
+pub(super) fn advance(context: &mut Context<'_>, proposal: &Proposal) {
+    let stamp = &proposal.stamp;
     let term = context.term;
     let head = &mut context.state.head;
     let (before, previous) = (head.time, head.stamp);
@@ -42,6 +46,21 @@ pub(super) fn advance(context: &mut Context<'_>, stamp: &Stamp) {
         context.state.reset_stale_timers();
         uptime::on_term_start(context, elapsed);
     }
+    // Before the timers fire, because the reports that would have reset them were rejected.
+    if proposal.envelopes.iter().any(|envelope| matches!(envelope.command, Command::DiskWasFull)) {
+        extend_outage(&mut context.state.head, before);
+        context.state.reset_stale_timers();
+    }
+}
+
+/// Treats the time since the previous entry, which was at `before`, like time without a leader.
+fn extend_outage(head: &mut Head, before: ShardTime) {
+    let ongoing = head.last_outage.filter(|(_, end)| before.since(*end) < MIN_OUTAGE);
+    let from = ongoing.map_or(before, |(from, _)| from);
+    head.last_outage = Some((from, head.time));
+    head.push_grace_began = head.time;
+    let until = head.time.plus(head.time.since(from).max(MIN_PUSH_GRACE));
+    head.push_grace_until = head.push_grace_until.max(until);
 }
 
 /// Gives jobs time to retry. The previous term's last entry was at `before`, and `downtime` followed.

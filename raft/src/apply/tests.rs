@@ -5,6 +5,7 @@ mod backfill;
 mod changes;
 mod clock;
 mod configurations;
+mod copy;
 mod extreme;
 mod feed;
 mod harness;

@@ -13,12 +13,16 @@ use crate::{
 
 pub(super) fn fire_due(context: &mut Context<'_>) {
     while let Some((_, key)) = context.state.timers.pop(context.state.head.time) {
-        match key {
-            TimerKey::Window(name) => maintenance::refresh_window(context, &name),
-            TimerKey::Stale(id) => mark_stale(context, &id),
-            TimerKey::Feed(source, name) => feed::time_out(context, &source, &name),
-            TimerKey::GraceEnd(id) => parents::end_grace_period(context, &id),
-        }
+        fire(context, key);
+    }
+}
+
+pub(super) fn fire(context: &mut Context<'_>, key: TimerKey) {
+    match key {
+        TimerKey::Window(name) => maintenance::refresh_window(context, &name),
+        TimerKey::Stale(id) => mark_stale(context, &id),
+        TimerKey::Feed(source, name) => feed::time_out(context, &source, &name),
+        TimerKey::GraceEnd(id) => parents::end_grace_period(context, &id),
     }
 }
 

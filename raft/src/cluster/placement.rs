@@ -30,6 +30,7 @@ use std::{
 use model::NodeId;
 use serde::{Deserialize, Serialize};
 
+use super::fitness::Fitness;
 use cluster::Cluster;
 
 /// The group that every node holds a replica of.
@@ -83,8 +84,6 @@ pub struct Group {
     pub changing: bool,
     /// The voters that are not caught up.
     pub lagging: BTreeSet<NodeId>,
-    /// The voters whose disk is full. They still replicate, but would reject writes as leader.
-    pub full: BTreeSet<NodeId>,
 }
 
 /// How replicas are placed.
@@ -104,8 +103,8 @@ pub struct Policy {
     pub max_concurrent_moves: usize,
     /// True if the cluster is short of CPU. Leaders are then not rebalanced while a node is briefly down.
     pub overloaded: bool,
-    /// The nodes that cannot decrypt stored secrets and receivers. They lead only if no other node can.
-    pub without_key: BTreeSet<NodeId>,
+    /// The fitness of the nodes to lead. A node that is not listed is fit.
+    pub fitness: BTreeMap<NodeId, Fitness>,
 }
 
 impl Default for Policy {
@@ -118,7 +117,7 @@ impl Default for Policy {
             everywhere: false,
             max_concurrent_moves: 2,
             overloaded: false,
-            without_key: BTreeSet::new(),
+            fitness: BTreeMap::new(),
         }
     }
 }

@@ -1,13 +1,9 @@
 //! The placement loop: the leader of `meta` polls every node, computes a plan, and sends each step to the leader of its
 //! group.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-    time::Duration,
-};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use futures_util::future::join_all;
+use futures_util::future::{join, join_all};
 use model::{NodeId, moves::Move};
 use parking_lot::Mutex;
 use tokio::{
@@ -42,6 +38,9 @@ const FINISH_TIMEOUT: Duration = Duration::from_secs(10);
 /// A replica that lags by at most this many entries counts as caught up.
 pub(super) const MAX_CAUGHT_UP_LAG: u64 = 1_000;
 
+/// Returns the policy for the next round.
+type PolicyFn = Arc<dyn Fn() -> Policy + Send + Sync>;
+
 /// The current plan, for operators.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Moves(Arc<Mutex<Vec<Move>>>);
@@ -58,17 +57,21 @@ struct ReconcilerState {
 }
 
 impl ClusterManager {
-    /// Starts the task that enforces `policy` whenever this node leads `meta`.
-    pub(crate) fn reconcile(self: Arc<Self>, policy: Policy) -> JoinHandle<()> {
-        let enforce = move |manager: Arc<Self>| manager.enforce(policy.clone());
-        tokio::spawn(tasks::supervised("raft-placement", self, enforce))
+    /// Starts the task that tracks this node's strain, and enforces `policy` whenever this node leads `meta`.
+    pub(crate) fn reconcile(self: Arc<Self>, policy: PolicyFn) -> JoinHandle<()> {
+        let enforce = move |manager: Arc<Self>| manager.enforce(Arc::clone(&policy));
+        let tracking = tasks::supervised("raft-fitness", Arc::clone(&self), Self::track_strain);
+        let enforcing = tasks::supervised("raft-placement", self, enforce);
+        tokio::spawn(async move {
+            join(tracking, enforcing).await;
+        })
     }
 
-    async fn enforce(self: Arc<Self>, policy: Policy) {
+    async fn enforce(self: Arc<Self>, policy: PolicyFn) {
         let mut reconciler_state = ReconcilerState::default();
         while !self.groups.is_closing() {
             let moved = if self.should_reconcile() {
-                self.reconcile_once(&policy, &mut reconciler_state).await
+                self.reconcile_once(&policy(), &mut reconciler_state).await
             } else {
                 reconciler_state = ReconcilerState::default();
                 self.moves.set(Vec::new());
@@ -105,8 +108,8 @@ impl ClusterManager {
         let view = view(&self.nodes(), &survey, self.groups.shard_count(), reconciler_state);
         self.finish_changes(&survey, reconciler_state).await;
         let overloaded = self.groups.slowdown().factor() >= Factor::from_percent(200);
-        let without_key = self.nodes_without_key.lock().clone();
-        let plan = placement::plan(&view, &Policy { overloaded, without_key, ..policy.clone() });
+        let fitness = self.fitness(&survey);
+        let plan = placement::plan(&view, &Policy { overloaded, fitness, ..policy.clone() });
         reconciler_state.log_plan(&plan);
         self.moves.set(plan.moves());
         self.reconcile_restart_lock(&survey).await;
@@ -182,12 +185,8 @@ impl ClusterManager {
         let groups = 0..=u64::from(self.groups.shard_count());
         let lost = groups.filter(|group| {
             let Some(found) = survey.latest_of(*group) else { return true };
-            let needs = |voters: &BTreeSet<NodeId>| {
-                let rest = voters.iter().filter(|voter| **voter != node);
-                let alive = rest.filter(|voter| survey.reports.contains_key(voter)).count();
-                voters.contains(&node) && 2 * alive <= voters.len()
-            };
-            needs(&found.voters) || needs(&found.former)
+            let votes = found.voters.contains(&node) || found.former.contains(&node);
+            votes && survey.spare_voters(*group, &[node]).is_none()
         });
         Ok(lost.collect())
     }
@@ -246,7 +245,7 @@ fn view(
     });
     let groups = (0..=u64::from(shards)).filter_map(|number| {
         let leader = survey.leader_of(number).map(|(leader, _)| leader);
-        survey.latest_of(number).map(|found| (number, group_of(found, leader, survey)))
+        survey.latest_of(number).map(|found| (number, group_of(found, leader)))
     });
     View { nodes: nodes.collect(), groups: groups.collect() }
 }
@@ -265,15 +264,10 @@ fn node_of(record: &NodeRecord, down_for: Option<Duration>) -> placement::Node {
     }
 }
 
-fn group_of(found: &GroupReport, leader: Option<NodeId>, survey: &Survey) -> placement::Group {
+fn group_of(found: &GroupReport, leader: Option<NodeId>) -> placement::Group {
     let is_caught_up = |node: &NodeId| {
         let has = found.matched.get(node).copied().unwrap_or(0);
         Some(*node) == leader || has.saturating_add(MAX_CAUGHT_UP_LAG) >= found.last
-    };
-    // A node with a full disk still replicates, but would reject writes as leader.
-    let full = |node: &NodeId| {
-        let disk = survey.reports.get(node).and_then(|report| report.disk.as_ref());
-        disk.is_some_and(|disk| disk.full)
     };
     placement::Group {
         voters: found.voters.clone(),
@@ -281,6 +275,5 @@ fn group_of(found: &GroupReport, leader: Option<NodeId>, survey: &Survey) -> pla
         leader,
         changing: found.changing,
         lagging: found.voters.iter().copied().filter(|node| !is_caught_up(node)).collect(),
-        full: found.voters.iter().copied().filter(full).collect(),
     }
 }

@@ -7,9 +7,11 @@ use std::{collections::BTreeMap, time::Duration};
 use futures_util::future::join_all;
 use model::{NodeId, WallTime, legacy_text, moves::Move};
 use serde::{Deserialize, Serialize};
+use tokio::time::Instant;
 
 use super::{
     ClusterManager,
+    fitness::Strain,
     node_rpc::{NodeRequest, NodeResponse},
 };
 use crate::{command::NodeStanding, group::report::GroupReport};
@@ -38,6 +40,8 @@ pub struct NodeReport {
     pub ready: bool,
     /// The current moves, if it leads `meta`. Use [`Self::moves`], which also covers older nodes.
     pub move_details: Vec<Move>,
+    /// Its recent trouble with CPU and links.
+    pub strain: Strain,
 }
 
 impl NodeReport {
@@ -139,7 +143,18 @@ impl ClusterManager {
         let move_lines = move_details.iter().map(ToString::to_string).collect();
         let (started, ready) = (self.groups.started(), self.groups.is_ready());
         let rules = model::health::RULES;
-        NodeReport { node, groups: replicas, disk, move_lines, rules, started, ready, move_details }
+        let strain = self.strain.lock().strain(Instant::now());
+        NodeReport {
+            node,
+            groups: replicas,
+            disk,
+            move_lines,
+            rules,
+            started,
+            ready,
+            move_details,
+            strain,
+        }
     }
 }
 
@@ -157,5 +172,6 @@ mod tests {
         let bytes = crate::group::peer::encode(&released, 0);
         let report: NodeReport = crate::group::peer::decode(&bytes).unwrap();
         assert_eq!(report.moves()[0].state, MoveState::CatchingUp);
+        assert_eq!(report.strain, Strain::default());
     }
 }

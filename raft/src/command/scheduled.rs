@@ -1,7 +1,7 @@
 //! Commands for jobs and recurring maintenance. They carry the times that a node has computed from a schedule.
 
 use model::{
-    Generation, Outcome, ResourceId,
+    Generation, Outcome, ResourceId, WallTime,
     heartbeat::{Job, Moment},
     maintenance::{Maintenance, Recurrence},
 };
@@ -27,10 +27,20 @@ pub enum JobEvent {
     },
     /// The ping URL is replaced.
     KeyRotated,
+    /// A ping that a node could not commit when it arrived. Ignored if the job has reported since. Requires
+    /// [`model::fault::FAULT_RULES`].
+    Late {
+        /// The time at which the node received it.
+        at: WallTime,
+        /// The outcome of the run, or `None` for its start.
+        outcome: Option<Outcome>,
+    },
 }
 
 impl JobEvent {
-    pub(crate) fn into_command(self, resource: ResourceId) -> super::Command {
+    /// Returns the command that records this event.
+    #[must_use]
+    pub fn into_command(self, resource: ResourceId) -> super::Command {
         super::Command::Job { resource, event: Box::new(self) }
     }
 }

@@ -12,7 +12,7 @@ mod packing;
 use std::{sync::Arc, time::Duration};
 
 use futures_util::future::{FutureExt, ready};
-use model::{Millis, NodeId, Revision, ShardId, ShardTime, Term};
+use model::{Millis, NodeId, Revision, ShardId, ShardTime, Term, fault::FAULT_RULES};
 use openraft::{
     ServerState, errors::ClientWriteError, impls::ProgressResponder, metrics::RaftServerMetrics,
     type_config::async_runtime::watch::WatchReceiver,
@@ -102,6 +102,8 @@ pub(crate) struct Batcher {
     pub(crate) slowdown: Slowdown,
     /// True while writes are paused for a leadership transfer.
     pub(crate) paused: watch::Receiver<bool>,
+    /// True if the disk has been full since this leader's last entry.
+    pub(crate) was_disk_full: bool,
 }
 
 impl Batcher {
@@ -121,6 +123,7 @@ impl Batcher {
             if std::mem::replace(&mut led, leads) != leads {
                 idle_tick = self.next_idle_tick();
             }
+            self.was_disk_full = leads && (self.was_disk_full || self.is_disk_full());
             let paused = *self.paused.borrow() && leads;
             let can_send = (in_flight.has_capacity() || !leads) && !paused;
             let idle = in_flight.is_empty() && leads && !paused;
@@ -312,13 +315,13 @@ impl Batcher {
         }
     }
 
-    fn launch(&self, pending: Vec<Pending>) -> Option<EntryInFlight> {
+    fn launch(&mut self, pending: Vec<Pending>) -> Option<EntryInFlight> {
         let (envelopes, callers) = pending.into_iter().map(|p| (p.envelope, p.reply_tx)).unzip();
         self.propose(envelopes, callers)
     }
 
     /// Proposes one entry. Fails the callers immediately if this node is not the leader.
-    fn propose(&self, envelopes: Vec<Envelope>, callers: Callers) -> Option<EntryInFlight> {
+    fn propose(&mut self, mut envelopes: Vec<Envelope>, callers: Callers) -> Option<EntryInFlight> {
         let Some(leadership) = self.leadership() else {
             deliver(self.shard, callers, Err(self.not_leader()));
             return None;
@@ -326,6 +329,11 @@ impl Batcher {
         let now = self.clock.boot_millis();
         let stamp = self.stamp(false, now.saturating_sub(leadership.base), now);
         let kind = EntryKind::of(&envelopes);
+        let has_rejected_writes = std::mem::take(&mut self.was_disk_full) || self.is_disk_full();
+        if has_rejected_writes && self.replica.state.read().head.rules_version >= FAULT_RULES {
+            // Last, so that the replies still line up with the callers.
+            envelopes.push(Command::DiskWasFull.into());
+        }
         let proposal = Proposal { stamp, envelopes: envelopes.into() };
         let attempt = write(
             self.raft.clone(),
@@ -339,7 +347,7 @@ impl Batcher {
     }
 
     /// Proposes a tick, which fires timers and runs retention. Retention is how a full disk regains space.
-    fn tick(&self) -> Option<EntryInFlight> {
+    fn tick(&mut self) -> Option<EntryInFlight> {
         if self.disk_space.as_ref().is_some_and(|space| space.is_critical()) {
             return None;
         }
@@ -354,9 +362,12 @@ impl Batcher {
         ProposeError::NotLeader { shard: self.shard, leader }
     }
 
+    fn is_disk_full(&self) -> bool {
+        self.disk_space.as_ref().is_some_and(|space| space.is_full())
+    }
+
     fn until_due(&self) -> Duration {
-        let full = self.disk_space.as_ref().is_some_and(|space| space.is_full());
-        let Some(leadership) = self.leadership().filter(|_| !full) else {
+        let Some(leadership) = self.leadership().filter(|_| !self.is_disk_full()) else {
             return IDLE_TICK_INTERVAL;
         };
         let now = leadership.shard_time(self.clock.boot_millis());

@@ -200,7 +200,7 @@ impl Groups {
     }
 
     /// Returns the windows in the local replica of `meta` that a shard is missing.
-    fn missing_windows(&self, shard: ShardId) -> Vec<(String, MetaMaintenance)> {
+    pub(crate) fn missing_windows(&self, shard: ShardId) -> Vec<(String, MetaMaintenance)> {
         let shard = self.group(shard).replica.state.read();
         let has =
             |name: &String, version| shard.window_version(name).is_some_and(|held| held >= version);
@@ -227,7 +227,7 @@ fn begun(window: Maintenance, now: WallTime) -> Maintenance {
 }
 
 /// Builds the adoption command. An unscoped window uses the command that older versions can decode.
-fn adoption(name: String, stored: MetaMaintenance) -> Command {
+pub(crate) fn adoption(name: String, stored: MetaMaintenance) -> Command {
     let MetaMaintenance { version, window, within, .. } = stored;
     match window {
         Some(window) if !within.is_empty() => {

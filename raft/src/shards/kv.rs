@@ -84,7 +84,8 @@ impl Shards {
         self.groups().meta().replica.state.read().head.rules_version
     }
 
-    /// Returns the shard time at which `meta` last recovered from 30 s or more without a leader, and so without samples.
+    /// Returns the shard time at which `meta` last recovered from a period without samples: a full disk, or 30 s or more
+    /// without a leader.
     #[must_use]
     pub fn meta_recovered_at(&self) -> Option<ShardTime> {
         self.groups().meta().replica.state.read().head.last_outage.map(|(_, end)| end)

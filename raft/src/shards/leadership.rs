@@ -1,6 +1,10 @@
 //! Leadership and replica placement.
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
 use futures_util::future::BoxFuture;
 use model::{NodeId, ShardId};
@@ -9,7 +13,7 @@ use tokio::{sync::watch, task::JoinHandle};
 use super::Shards;
 use crate::{
     base::error::ProposeError,
-    cluster::placement::Policy,
+    cluster::{fitness::Fitness, placement::Policy, survey::Survey},
     group::{Role, handover::LeadershipGuard, members::MembershipError},
 };
 
@@ -44,6 +48,12 @@ impl Shards {
         *self.manager.nodes_without_key.lock() = nodes;
     }
 
+    /// Returns how fit to lead each node is that has responded to a survey.
+    #[must_use]
+    pub fn fitness(&self, survey: &Survey) -> BTreeMap<NodeId, Fitness> {
+        self.manager.fitness(survey)
+    }
+
     /// Transfers each leadership of this node to a caught-up voter, if there is one, so that a shutdown causes no
     /// election delay. Gives up after `time_limit`.
     pub fn transfer_all_leadership(&self, time_limit: Duration) -> BoxFuture<'_, ()> {
@@ -63,9 +73,9 @@ impl Shards {
         Box::pin(self.manager.groups_needing(node))
     }
 
-    /// Starts the task that enforces `policy` whenever this node leads `meta`.
-    pub fn reconcile(&self, policy: Policy) -> JoinHandle<()> {
-        Arc::clone(&self.manager).reconcile(policy)
+    /// Starts the task that enforces `policy` whenever this node leads `meta`. It is called before each round.
+    pub fn reconcile(&self, policy: impl Fn() -> Policy + Send + Sync + 'static) -> JoinHandle<()> {
+        Arc::clone(&self.manager).reconcile(Arc::new(policy))
     }
 
     /// The number of the group that holds a shard.

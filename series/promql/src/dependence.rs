@@ -51,6 +51,35 @@ impl Query {
             _ => false,
         })
     }
+
+    /// Returns the longest range, in milliseconds, in which missing samples can give the query a result. `None` unless
+    /// it detects absence, or compares a count of events or samples with a lower limit.
+    #[must_use]
+    pub fn gap_window(&self) -> Option<u64> {
+        let smaller_sides = self.root.walk().filter_map(|expr| match expr {
+            Expr::Binary(binary) if matches!(binary.op, Op::Lt | Op::Le | Op::Eq) => {
+                Some(&binary.lhs)
+            }
+            _ => None,
+        });
+        let counts = smaller_sides.flat_map(Expr::walk).filter_map(|expr| range_of(expr, &COUNTS));
+        let absences = self.root.walk().filter_map(|expr| range_of(expr, &["absent_over_time"]));
+        counts.chain(absences).chain(self.detects_absence().then_some(0)).max()
+    }
+}
+
+/// The functions whose result is too low if samples are missing.
+const COUNTS: [&str; 5] = ["rate", "increase", "changes", "count_over_time", "sum_over_time"];
+
+/// Returns the constant range of a call of one of these functions, in milliseconds.
+fn range_of(expr: &Expr, functions: &[&str]) -> Option<u64> {
+    let Expr::Call(call) = expr else { return None };
+    let range: &Expr = match call.args.first().filter(|_| functions.contains(&call.name))? {
+        Expr::Range(_, range) => range,
+        Expr::Subquery(subquery) => &subquery.range,
+        _ => return None,
+    };
+    if let Expr::Number(seconds) = range { Some((seconds * 1_000.0) as u64) } else { None }
 }
 
 #[derive(Clone, Copy, Default)]

@@ -7,7 +7,7 @@
 mod tests;
 
 use std::{
-    collections::{BTreeMap, HashMap},
+    collections::{BTreeMap, HashMap, HashSet},
     time::Duration,
 };
 
@@ -78,11 +78,19 @@ pub(crate) struct Directory {
     /// The time at which this node started, or recovered from an outage.
     resumed_at: Instant,
     congested_at: Option<Instant>,
+    /// The agents that this node has sent to look for a quorum.
+    sent_away: HashSet<String>,
 }
 
 impl Directory {
     pub(crate) fn new(now: Instant) -> Self {
-        Self { agents: HashMap::new(), working_at: now, resumed_at: now, congested_at: None }
+        Self {
+            agents: HashMap::new(),
+            working_at: now,
+            resumed_at: now,
+            congested_at: None,
+            sent_away: HashSet::new(),
+        }
     }
 
     /// Records that this node is running. Must be called about once a second.
@@ -92,8 +100,16 @@ impl Directory {
                 self.resumed_at = now;
             }
             self.working_at = now;
+            self.sent_away.clear();
         }
         self.agents.retain(|_, entry| !entry.holders.is_empty() || now - entry.left_at < RETENTION);
+    }
+
+    /// Returns true if an agent comes back to this isolated node after a rejection, and so has found no better one.
+    pub(crate) fn has_tried_others(&mut self, agent: &str) -> bool {
+        let has_tried = self.sent_away.remove(agent);
+        self.sent_away.extend((!has_tried).then(|| agent.to_owned()));
+        has_tried
     }
 
     /// Records that agents connect faster than this node can accept them.

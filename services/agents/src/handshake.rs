@@ -162,7 +162,11 @@ async fn verify(hub: &Hub, first: Option<FromAgent>) -> Result<Hello, End> {
         });
     }
     if hub.directory.lock().is_isolated(Instant::now()) {
-        return Err(End::node_fault(NO_QUORUM));
+        let is_known = hello.token.is_none() && hub.registry.is_valid(&hello);
+        let is_watched = is_known
+            && hub.shards.has_local_copy()
+            && hub.directory.lock().has_tried_others(&hello.name);
+        return if is_watched { Ok(hello) } else { Err(End::node_fault(NO_QUORUM)) };
     }
     // A known agent costs no read barrier. If this replica lags behind a revocation, the sweep ends the session.
     if hello.token.is_none() && hub.shards.has_any_leader() && hub.registry.is_valid(&hello) {

@@ -8,7 +8,7 @@ use std::{
 };
 
 use history::History;
-use kit::{Probe, findings::FindingStore};
+use kit::{Probe, ProbeResult, findings::FindingStore};
 use model::{
     Kinds, ResourceId, ResourceSpec, agent::AGENT_RULES, details::Details, kind::Check,
     spec::Defaults,
@@ -39,6 +39,9 @@ use crate::{
 };
 
 const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
+/// A node without a quorum runs an agent's checks for this long. Then it sends the agent to look for a majority, which
+/// would otherwise report it as silent, and the agent records the results that no node has stored.
+const STAY_WITHOUT_QUORUM: model::Millis = model::Millis::from_secs(45);
 
 /// A node's agents. Cloning is cheap.
 #[derive(Clone)]
@@ -105,6 +108,11 @@ impl Hub {
         scrapes::register_call(&hub);
         let state = Arc::downgrade(&hub.0);
         history.explain_agents_with(move |agent| Self(state.upgrade()?).why_no_scrapes(agent));
+        let state = Arc::downgrade(&hub.0);
+        history.fetch_through_agents_with(Box::new(move |agent, http, request| {
+            let hub = state.upgrade().map(Self);
+            Box::pin(async move { scrapes::fetch_here(hub?, agent, http, request).await })
+        }));
         for shard in shards.shard_ids() {
             let follow = move |hub| assignments::follow(hub, shard);
             tasks::spawn_supervised("agents-assignments", &hub.stopping, hub.clone(), follow);
@@ -158,6 +166,23 @@ impl Hub {
         }
     }
 
+    /// Runs an `agent` check, or that of a resource with a `probe_agent`, once outside its schedule. Returns `None` for
+    /// any other, and an error if the agent is too old or does not respond.
+    pub async fn extra_check(
+        &self,
+        spec: &ResourceSpec,
+        timeout: Duration,
+    ) -> Option<Result<ProbeResult, String>> {
+        let agent = match spec.probe_agent.as_deref() {
+            Some(agent) => agent,
+            None if spec.check.kind() == AgentCheck::NAME => {
+                spec.id.as_str().strip_prefix("agent:")?
+            }
+            None => return None,
+        };
+        Some(probe::extra_check(self, agent, spec, timeout).await)
+    }
+
     /// Fetches the details of a check from the agent that runs it.
     ///
     /// # Errors
@@ -177,6 +202,12 @@ impl Hub {
 
     pub(crate) fn session(&self, agent: &str) -> Option<Arc<Session>> {
         self.sessions.lock().get(agent).cloned()
+    }
+
+    /// Returns true if this node holds the agent's connection.
+    #[must_use]
+    pub fn is_connected_here(&self, agent: &str) -> bool {
+        self.sessions.lock().contains_key(agent)
     }
 
     pub(crate) fn all_sessions(&self) -> Vec<Arc<Session>> {
@@ -249,7 +280,9 @@ impl Hub {
     fn review_sessions(&self, must_verify: bool) {
         let is_isolated = self.directory.lock().is_isolated(Instant::now());
         for session in self.all_sessions() {
-            if is_isolated {
+            let may_stay = self.shards.has_local_copy()
+                && self.shards.now().since(session.since) < STAY_WITHOUT_QUORUM;
+            if is_isolated && !may_stay {
                 session.end(End::node_fault(handshake::NO_QUORUM));
             } else if must_verify && !self.registry.is_valid(&session.hello) {
                 session.end(End::revoked(&session.hello.name));

@@ -52,6 +52,10 @@ resources:
         Metric::new(LAST_HEARD, "s", "The last contact with a silent agent, since 1970."),
     ]);
     const RUNS_ON_AGENTS: bool = false;
+
+    fn is_repeatable(&self) -> bool {
+        true
+    }
 }
 
 /// The prober for the checks that [`Hub::probe`] does not take.

@@ -13,13 +13,17 @@ use std::{
 use futures_util::future::BoxFuture;
 use kit::{Probe, ProbeResult, source::Source};
 use link::protocol::{Request, Response};
-use model::{Millis, Miss, ResourceId, ResourceSpec, ShardTime, details::Details, schedule::Epoch};
+use model::{
+    Metrics, Millis, Miss, Outcome, ResourceId, ResourceSpec, ShardTime, details::Details,
+    schedule::Epoch,
+};
 use raft::Role;
 use tokio::time::Instant;
 
 use crate::{
     Hub,
     mirror::Mirror,
+    registry::is_host_of,
     route::{self, RequestError},
     sanitize,
 };
@@ -111,6 +115,30 @@ impl Probe for RemoteProbe {
 
     fn source(&self) -> Option<Arc<dyn Source>> {
         self.mirror.clone().map(|mirror| mirror as _)
+    }
+}
+
+/// Runs an extra check of the agent itself, or of a resource that is assigned to it.
+pub(crate) async fn extra_check(
+    hub: &Hub,
+    agent: &str,
+    spec: &ResourceSpec,
+    timeout: Duration,
+) -> Result<ProbeResult, String> {
+    // A response shows that the agent and its machine are running, and agents of every version give one.
+    let is_ping = spec.probe_agent.is_none() || is_host_of(spec, agent);
+    let request = if is_ping {
+        Request::Ping
+    } else {
+        Request::RunExtra(spec.id.clone(), Millis::of(timeout))
+    };
+    let deadline = Instant::now() + timeout + TRANSIT_ALLOWANCE;
+    match route::request(hub, (agent, &spec.id), request, deadline).await {
+        Ok(Response::Status(_)) if is_ping => {
+            Ok(kit::conclude(Ok(Outcome::passed()), Metrics::default()))
+        }
+        Ok(Response::Result(result)) => Ok(sanitize::result(result)),
+        other => Err(explain(agent, other)),
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use link::protocol::{Request, Response};
+use link::protocol::{EXTRA_CHECK_RULES, Request, Response};
 use model::{Generation, NodeId, ResourceId};
 use raft::PeerCall;
 use serde::{Deserialize, Serialize};
@@ -83,6 +83,14 @@ pub(crate) fn register_call(hub: &Hub) {
 
 async fn deliver(hub: Hub, routed: Routed, deadline: Instant) -> Result<Response, RequestError> {
     let session = hub.session(&routed.agent).ok_or(RequestError::Offline)?;
+    match routed.request {
+        // A ping is about the agent itself, whose resource is not assigned to it.
+        Request::Ping => return session.request(Request::Ping, deadline).await,
+        Request::RunExtra(..) if session.hello.rules < EXTRA_CHECK_RULES => {
+            return Ok(Response::Error("its version runs no extra checks".to_owned()));
+        }
+        _ => {}
+    }
     let latest = deadline.min(Instant::now() + ASSIGNMENT_TIMEOUT);
     let assigned = timeout_at(latest, session.wait_for_assignment(&routed.declaration)).await;
     assigned.map_err(|_| RequestError::NotAssigned)?;

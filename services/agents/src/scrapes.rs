@@ -96,6 +96,21 @@ impl Hub {
     }
 }
 
+/// Has an agent that is connected to this node fetch a page. Returns `None` if the agent is at fault.
+pub(crate) async fn fetch_here(
+    hub: Hub,
+    agent: String,
+    http: Value,
+    request: PageRequest,
+) -> Option<Result<Page, String>> {
+    let deadline = Instant::now() + request.timeout.as_duration() + TRANSIT_ALLOWANCE;
+    match deliver(hub, Routed { agent, http, request }, deadline).await {
+        Ok(Response::Page(page)) => Some(Ok(page)),
+        Ok(Response::Error(reason)) => Some(Err(reason)),
+        _ => None,
+    }
+}
+
 async fn send(hub: &Hub, routed: Routed) -> Result<Response, RequestError> {
     let node = holder(hub, &routed.agent).ok_or(RequestError::Offline)?;
     let limit = routed.request.timeout.as_duration() + TRANSIT_ALLOWANCE;

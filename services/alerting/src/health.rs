@@ -8,6 +8,7 @@ mod blindness;
 mod causes;
 mod coincidences;
 mod endings;
+mod parent_checks;
 mod redaction;
 mod representatives;
 #[cfg(test)]
@@ -32,6 +33,7 @@ use model::{
     ShardId, ShardTime,
     agent::{agent_id, host_id},
 };
+use parent_checks::ParentChecks;
 pub(crate) use redaction::prepare_for_receiver;
 use representatives::{RecipientCache, Selection};
 
@@ -82,6 +84,7 @@ pub(crate) struct HealthAlerts {
     cache: BTreeMap<(ResourceId, bool), (Input, Fingerprint)>,
     recipients: RecipientCache,
     blindness: Blindness,
+    pub(crate) parent_checks: ParentChecks,
     /// True while a node of version 0.4.0 may become leader. It would mute the owners' copies, which would then page
     /// again under the next leader.
     pub(crate) omits_copies: bool,
@@ -125,6 +128,7 @@ impl HealthAlerts {
         if !dispatcher.mutes_for_all {
             Selection::new(dispatcher, settings, now).apply(&mut causes, all, &mut self.recipients);
         }
+        self.parent_checks.begin_pass(now.wall);
         let (mut cached, mut unnamed) = (std::mem::take(&mut self.cache), 0);
         for (shard, rows) in &resources.unhealthy {
             let origin = format!("health/{shard}");
@@ -152,11 +156,10 @@ impl HealthAlerts {
                         && dispatcher.alert(*id).is_some_and(Alert::is_steady)
                 });
                 let id = unchanged.map(|(_, id)| id).or_else(|| {
-                    dispatcher.raise_one(
-                        &origin,
-                        desired_alert(row, &state.2, resources, settings, now),
-                        now,
-                    )
+                    let mut desired = desired_alert(row, &state.2, resources, settings, now);
+                    let checks = &mut self.parent_checks;
+                    checks.shorten_wait(&mut desired, row, dispatcher, resources, settings, now);
+                    dispatcher.raise_one(&origin, desired, now)
                 });
                 wanted.extend(id);
                 let input = Input { spec: Arc::clone(&row.spec), state, sequence };
@@ -241,9 +244,12 @@ fn unchecked<'a>(
         .alerts_of(origin)
         .filter(|alert| alert.is_firing() && !alert.is_outage() && alert.excuse.is_none());
     let alerted: BTreeSet<_> = alerted.map(|alert| alert.label("resource_id")).collect();
+    // No result could be stored until then, and the next ones are on their way.
+    let is_resuming = resources.recovered_at.is_some_and(|at| now.time < at.plus(MINUTE));
     let has_lasted = |row: &&Arc<Resource>| {
         alerted.contains(row.id().as_str())
-            || now.wall.0.abs_diff(row.state.health_since.0) >= unchecked_wait(row).0
+            || !is_resuming
+                && now.wall.0.abs_diff(row.state.health_since.0) >= unchecked_wait(row).0
                 && !is_reported_by_source(row, resources, now)
     };
     let found = rows.iter().filter(|row| is_unchecked(row) && row.state.suppressed_by.is_none());
@@ -309,9 +315,14 @@ fn duration_of_checks(row: &Resource, count: u32) -> Millis {
 ///
 /// A result from an agent shows that the agent, its host and its source were running. They get one more check, in case
 /// the machine is shutting down, and the full time only if that does not pass.
-fn parent_wait(row: &Resource, resources: &ResourceView<'_>) -> Millis {
+fn parent_wait(
+    row: &Resource,
+    resources: &ResourceView<'_>,
+    is_cleared: &dyn Fn(&Resource) -> bool,
+) -> Millis {
     let reporters = reporters(row, resources);
-    let waits = row.spec.parents().filter_map(resources.lookup).map(|parent| {
+    let parents = row.spec.parents().filter_map(resources.lookup);
+    let waits = parents.filter(|parent| !is_cleared(parent)).map(|parent| {
         let is_running = reporters.contains(parent.id()) && has_passed(&parent);
         let checks = if is_running { 1 } else { parent.spec.policy.failures + 1 };
         let wait = poll_time(&parent, row, resources);
@@ -405,7 +416,10 @@ fn desired_alert(
             settings.external_url,
             text::path_segment(row.id().as_str())
         ),
-        pending_for: settings.health_for.max(parent_wait(row, resources)).max(host_wait),
+        pending_for: settings
+            .health_for
+            .max(parent_wait(row, resources, &|_| false))
+            .max(host_wait),
         suppression: effect.suppression.clone(),
         is_cause_pending: effect.is_cause_pending,
         covered: effect.covered.clone(),

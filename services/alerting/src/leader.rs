@@ -13,7 +13,9 @@ use tokio_util::sync::CancellationToken;
 use tracing::{Instrument, debug, warn};
 
 use crate::{
-    Evaluations, Settings, Shared, external_store, finished, forward, heartbeat,
+    Evaluations, Settings, Shared, external_store,
+    extra_checks::ExtraChecks,
+    finished, forward, heartbeat,
     incidents::{archive, selectors},
     last_delivery,
     leader_state::{LeaderState, store},
@@ -79,6 +81,7 @@ pub(crate) async fn lead(shared: Arc<Shared>, leadership: Leadership, ended: Can
         confirmed: Mutex::new(elected),
         term,
         began,
+        is_local: false,
     });
     let (mut sends, mut receipts) = (JoinSet::new(), Vec::new());
     for generation in 0.. {
@@ -197,6 +200,7 @@ impl LeaderState {
         let (mut applied, mut health) = (shards.meta_applied(), HealthPass::default());
         let mut obsolete = last_delivery::obsolete(shards, settings);
         let mut was_quick = false;
+        let mut extra_checks = ExtraChecks::default();
         let mut selectors = selectors::Watcher::default();
         while !newer.has_changed().ok()? {
             tokio::select! {
@@ -216,11 +220,13 @@ impl LeaderState {
                 let team_labels = selectors::team_labels(shards, settings);
                 self.dispatcher.lock().set_team_labels(team_labels);
             }
+            extra_checks.record_finished(&mut health);
             let began = Instant::now();
             let mut decide = || self.decide(settings, &mut health, receipts, is_new, &mut next);
             let (notifications, mut changes) =
                 if was_quick { decide() } else { tokio::task::block_in_place(decide) };
             was_quick = began.elapsed() < QUICK_PASS;
+            extra_checks.start(&self.shared, &mut health);
             changes.live.append(&mut obsolete);
             changes.live.extend(last_delivery::records(shards, settings, receipts));
             let stored = self.store(changes).await;

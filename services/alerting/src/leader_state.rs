@@ -27,6 +27,8 @@ pub(crate) struct LeaderState {
     pub(crate) confirmed: Mutex<Instant>,
     pub(crate) term: Term,
     pub(crate) began: (ShardTime, Instant),
+    /// True for the pipeline of a node that cannot commit. It has no term, and its rules read the local samples.
+    pub(crate) is_local: bool,
 }
 
 /// Stores a change, and retries until its term ends.

@@ -7,6 +7,7 @@
 
 pub mod display;
 mod external_store;
+mod extra_checks;
 mod forward;
 mod health;
 mod heartbeat;
@@ -36,9 +37,16 @@ mod test_message;
 mod unstored;
 mod uptime;
 
-use std::{collections::BTreeSet, io, panic::resume_unwind, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeSet,
+    io,
+    panic::resume_unwind,
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
 
 use alerts::Dispatcher;
+pub use extra_checks::RunExtraCheck;
 pub use health::unconfirmed::CheckResult;
 use history::History;
 pub use incidents::{CheckedRequest, IncidentError};
@@ -100,6 +108,8 @@ struct Shared {
     readers: Arc<Semaphore>,
     /// Rule evaluation status, while this node is the leader.
     evaluations: Mutex<Option<Evaluations>>,
+    /// The same for the rules that this node evaluates while it cannot commit. The API never shows it.
+    local_evaluations: Mutex<Option<Evaluations>>,
     /// Last time at which all decisions were stored, while this node is the leader.
     stored: Mutex<Option<Instant>>,
     /// Records of this node's alerts that cannot be stored.
@@ -110,6 +120,7 @@ struct Shared {
     senders: senders::Senders,
     /// Limits the number of messages in flight for other nodes.
     peer_sends: Semaphore,
+    run_extra_check: OnceLock<RunExtraCheck>,
     problems: node_problems::Sources,
     not_in_force: not_in_force::Sources,
     counts: metrics::Counts,
@@ -146,12 +157,14 @@ impl Pager {
             view: tokio::sync::Mutex::default(),
             readers: Arc::new(Semaphore::new(2)),
             evaluations: Mutex::default(),
+            local_evaluations: Mutex::default(),
             stored: Mutex::default(),
             unstored: Mutex::default(),
             unconfirmed: Mutex::default(),
             without_quorum: watch::Sender::default(),
             senders: senders::Senders::default(),
             peer_sends: Semaphore::new(senders::MAX_PEER_SENDS as usize),
+            run_extra_check: OnceLock::new(),
             problems: node_problems::Sources::default(),
             not_in_force: not_in_force::Sources::default(),
             counts: metrics::Counts::default(),

@@ -4,6 +4,7 @@
 //! Invariant: the rules that query an external store run beside the others of their group, and never delay them.
 
 mod group;
+mod local;
 mod logs;
 mod rejected;
 mod silent_groups;
@@ -17,6 +18,7 @@ use std::{
 
 use alerts::{Changes, Labels, Scope, rules::Rule};
 use model::{Millis, ShardTime, WallTime};
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use store::{Collection, Limits, Prefix};
 use tokio::{sync::watch, time::sleep};
@@ -24,7 +26,7 @@ use tracing::debug;
 
 use crate::{
     Pager, Settings, Shared,
-    external_store::{DependencyCache, Outage},
+    external_store::{Dependencies, DependencyCache, Outage},
     leader_state::LeaderState,
     stored_rules,
 };
@@ -40,6 +42,9 @@ const MAX_BATCH_RULES: usize = 100;
 const EVALUATION_GAP: Millis = Millis::from_secs(240);
 /// No alert is resolved for this long after such a gap: two scrapes, plus one as a margin.
 const GAP_GRACE: Millis = Millis::from_secs(180);
+/// After a gap, `absent_over_time` waits for its range, up to this. A longer range is rarely emptied by the gap, and
+/// waiting for it would hide a real absence.
+const MAX_ABSENCE_GRACE: Millis = Millis::from_secs(900);
 /// A gap up to this can be a normal failover, because the time of the last evaluation is stored only every 10 s.
 const MAX_FAILOVER_GAP: Millis = Millis::from_secs(15);
 
@@ -63,6 +68,12 @@ pub struct Evaluations {
 impl Evaluations {
     pub(crate) fn stored(shared: &Shared) -> Self {
         STATUS.get(&shared.shards, "").unwrap_or_default()
+    }
+}
+
+impl LeaderState {
+    fn evaluations(&self) -> &Mutex<Option<Evaluations>> {
+        if self.is_local { &self.shared.local_evaluations } else { &self.shared.evaluations }
     }
 }
 
@@ -140,6 +151,10 @@ async fn schedule(
 ) {
     let Evaluator { leader, settings, number, group, interval, .. } = *evaluator;
     let (mut refilled, mut held_until) = (ShardTime(0), ShardTime(0));
+    if leader.is_local {
+        refilled = leader.now().time.plus(GAP_GRACE.min(interval.times(4)));
+    }
+    let mut gap_ended = leader.is_local.then(|| leader.now().time);
     let (started, mut lacks_samples) = (leader.now().wall, None);
     loop {
         let now = leader.now();
@@ -148,39 +163,47 @@ async fn schedule(
         // The extra millisecond prevents evaluating the same timestamp twice.
         sleep(wait.as_duration() + Duration::from_millis(1)).await;
         // No samples are being stored either, and their absence would resolve alerts.
-        if leader.shared.is_stalled() {
+        if !leader.is_local && leader.shared.is_stalled() {
             debug!(group = group.name, "skipping a rule group, because nothing can be stored");
+            gap_ended = Some(leader.now().time);
             continue;
         }
         let slot = now.at(timestamp);
-        let last = leader
-            .shared
-            .evaluations
-            .lock()
-            .as_ref()
-            .and_then(|all| all.groups.get(&number).copied());
+        let last =
+            leader.evaluations().lock().as_ref().and_then(|all| all.groups.get(&number).copied());
         if let Some((last, _)) = last {
-            refilled = refilled.max(slot.time.plus(refill_time(last, timestamp, interval)));
+            let refill = refill_time(last, timestamp, interval);
+            refilled = refilled.max(slot.time.plus(refill));
+            // A shorter gap may be a group that is always slow, whose rules must still be able to fire.
+            gap_ended = gap_ended.max((refill >= GAP_GRACE).then_some(slot.time));
         }
         // An outage can empty a range such as `[1m]` without skipping an evaluation.
         if let Some(recovered) = leader.shared.shards.meta_recovered_at() {
             refilled = refilled.max(recovered.plus(GAP_GRACE));
+            gap_ended = gap_ended.max(Some(recovered));
         }
         if lacks_samples.is_none() {
             lacks_samples = is_restored_without_samples(&leader.shared, started);
             if lacks_samples == Some(true) {
                 refilled = slot.time.plus(GAP_GRACE);
+                gap_ended = Some(slot.time);
             }
         }
         if stored_rules::is_disconnected(&leader.shared.shards, group) {
             held_until = slot.time.plus(GAP_GRACE);
         }
+        let dependencies = if leader.is_local {
+            Dependencies::default()
+        } else {
+            dependencies.get(&leader.shared, settings).await
+        };
         let tick = Tick {
             slot,
             timestamp,
             keep_firing_for: refilled.since(slot.time),
             is_held: slot.time < held_until,
-            dependencies: dependencies.get(&leader.shared, settings).await,
+            dependencies,
+            since_gap: gap_ended.map(|ended| slot.time.since(ended)),
             without_counts: evaluator.rules_without_counts(),
         };
         if let Some(source) = &group.logs {
@@ -197,6 +220,11 @@ async fn schedule(
 fn refill_time(last: WallTime, next: WallTime, interval: Millis) -> Millis {
     let gap = Millis(last.0.abs_diff(next.0).saturating_sub(interval.0));
     if gap > MAX_FAILOVER_GAP { gap.min(GAP_GRACE) } else { Millis(0) }
+}
+
+/// Returns true if a gap in the cluster's own samples, which ended `since_gap` ago, could make the rule fire.
+fn could_fire_for_gap(rule: &Rule, since_gap: Millis) -> bool {
+    rule.gap_window().is_some_and(|window| since_gap < window.clamp(GAP_GRACE, MAX_ABSENCE_GRACE))
 }
 
 /// Routes written for Alertmanager rely on the external labels. Those that the scope tests could move the alert out of
@@ -219,5 +247,28 @@ mod tests {
             refill_time(WallTime(0), WallTime(seconds * 1_000), Millis::from_secs(5)).0 / 1_000
         };
         assert_eq!([5, 20, 30, 3_600].map(after), [0, 0, 25, 180]);
+    }
+
+    #[test]
+    fn only_rules_on_absence_or_low_counts_wait_after_a_gap_and_not_for_long() {
+        for (expr, seconds) in [
+            ("up == 0", 0),
+            ("vector(1)", 0),
+            ("rate(errors[10m]) > 1", 0),
+            ("sum(rate(requests[10m])) < 2", 600),
+            ("increase(runs[1m]) == 0", 180),
+            ("absent(up)", 180),
+            ("rate(errors[1h]) > 0 unless quiet", 180),
+            ("absent_over_time(up[1m])", 180),
+            ("absent_over_time(up[10m])", 600),
+            ("absent_over_time(up[1d])", 900),
+        ] {
+            let rules = serde_json::json!([{"alert": "Gone", "expr": expr}]);
+            let spec = serde_json::json!({"groups": [{"name": "jobs", "rules": rules}]});
+            let groups = stored_rules::decode_rule_object("jobs", &spec).unwrap();
+            let rule = &groups[0].rules[0];
+            let waits = (0..3_600).find(|at| !could_fire_for_gap(rule, Millis::from_secs(*at)));
+            assert_eq!(waits, Some(seconds), "{expr}");
+        }
     }
 }

@@ -5,7 +5,7 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use alerts::{Channel, Dispatcher, Notification, Now};
-use model::{Resource, ResourceId, ShardId, ShardTime, Term, WallTime};
+use model::{Metrics, Outcome, Resource, ResourceId, ShardId, ShardTime, Term, WallTime};
 use raft::Shards;
 
 use crate::{
@@ -101,6 +101,17 @@ impl HealthPass {
         self.0.raise(dispatcher, &resources, settings, now);
         dispatcher.confirm_time(replica.confirmed_now().unwrap_or_default());
         dispatcher.advance(&settings.dispatch, now);
+    }
+
+    /// Returns the parents for which the last pass needs an extra check, which must begin after `now`. A caller that
+    /// runs none leaves outages waiting for the scheduled checks of their parents.
+    pub fn start_parent_checks(&mut self, now: WallTime) -> Vec<Arc<Resource>> {
+        self.0.parent_checks.start(now)
+    }
+
+    /// Gives the next pass the result of such a check, or `None` if it could not run.
+    pub fn record_parent_check(&mut self, parent: &Resource, result: Option<&(Outcome, Metrics)>) {
+        self.0.parent_checks.record(parent, result);
     }
 }
 

@@ -5,10 +5,11 @@
 
 mod checkpoint;
 mod notifier;
+mod pipeline;
 mod quorum;
 mod survivor;
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use alerts::{DesiredAlert, Dispatcher, OwnProblem, records};
 use model::Millis;
@@ -20,7 +21,7 @@ use tokio::{
     time::{Instant, sleep_until},
 };
 
-use crate::{Settings, Shared};
+use crate::{Settings, Shared, display::PROFILE_SOURCE};
 
 const IDLE_INTERVAL: Duration = Duration::from_secs(5);
 const ACTIVE_INTERVAL: Duration = Duration::from_secs(1);
@@ -28,6 +29,7 @@ const ACTIVE_INTERVAL: Duration = Duration::from_secs(1);
 const DISK_PENDING_FOR: Millis = Millis::from_secs(10);
 /// Longer than a restart or an election takes.
 const PENDING_FOR: Millis = Millis::from_secs(60);
+const MAX_NAMED_SOURCES: usize = 5;
 /// Keeps a flapping condition firing as one alert.
 const KEEP_FIRING_FOR: Millis = Millis::from_secs(15);
 
@@ -88,7 +90,8 @@ async fn problem(shared: &Shared, settings: &Settings, was_full: bool) -> Option
         shards.disk_usage().filter(|disk| disk.full && (was_full || leads || !has_leader))
     {
         let summary = format!(
-            "the disk of the node {name} is full, so it stores no check results and no alerts; free space in {}",
+            "the disk of the node {name} is full, so it stores no check results and no alerts; {}; free space in {}",
+            unwatched(shared, settings),
             disk.path.display()
         );
         return alert(OwnProblem::DiskFull, DISK_PENDING_FOR, summary);
@@ -103,7 +106,27 @@ async fn problem(shared: &Shared, settings: &Settings, was_full: bool) -> Option
         return None;
     };
     let summary = format!(
-        "the node {name} cannot store alerts, so outages may go unnoticed: {reason}; see `bellwether cluster status`"
+        "the node {name} cannot store alerts, so outages may go unnoticed: {reason}; {}; see `bellwether cluster status`",
+        unwatched(shared, settings)
     );
     alert(OwnProblem::AlertingDown, PENDING_FOR, summary)
+}
+
+/// Describes what this node does not page for while it cannot commit.
+fn unwatched(shared: &Shared, settings: &Settings) -> String {
+    if !settings.without_quorum {
+        return "nothing is watched meanwhile".to_owned();
+    }
+    let shards = &shared.shards;
+    let sources = shards.shard_ids().flat_map(|shard| shards.local_sources(shard));
+    let sources: BTreeSet<_> = sources.filter(|id| id.as_str() != PROFILE_SOURCE).collect();
+    let mut all: Vec<_> = sources.iter().take(MAX_NAMED_SOURCES).map(ToString::to_string).collect();
+    if sources.len() > MAX_NAMED_SOURCES {
+        all.push(format!("{} more sources", sources.len() - MAX_NAMED_SOURCES));
+    }
+    all.push("missed heartbeats, pushed and absent samples".to_owned());
+    format!(
+        "not watched meanwhile: {}, and the checks of other nodes, regions and their agents",
+        all.join(", ")
+    )
 }

@@ -23,6 +23,7 @@ mod import;
 mod ingest;
 mod keyframes;
 mod leader;
+mod local;
 mod logs;
 mod metrics;
 mod otlp;
@@ -61,6 +62,7 @@ pub use cache::{RangeQuery, RangeResponse};
 pub use endpoint::{Endpoint, body as read_response};
 pub use external::{ExternalPeriod, ExternalStatus, is_local_metric};
 pub use import::{Imported, ReadBack};
+pub use local::Unobserved;
 pub use logs::{LogQuery, LogStore};
 pub use problems::Problem;
 pub use push::PushMethod;
@@ -138,6 +140,8 @@ struct Shared {
     failover_calls: Semaphore,
     read_route: failover::Route,
     reads: read::State,
+    /// Set while this node scrapes for itself.
+    local: watch::Sender<Option<Arc<local::LocalSamples>>>,
 }
 
 impl History {
@@ -185,6 +189,7 @@ impl History {
             failover_calls: Semaphore::new(failover::MAX_CALLS),
             read_route: failover::Route::default(),
             reads: read::State::default(),
+            local: watch::Sender::new(None),
             monitors: parking_lot::Mutex::default(),
             reloaded: watch::Sender::new(Arc::new(settings.clone())),
             shards,
@@ -257,6 +262,7 @@ impl Shared {
         self.threads.supervise("history-eviction", shared(), eviction::run);
         self.threads.supervise("history-repair", shared(), repair::run);
         self.threads.supervise("history-reload", shared(), reload::run);
+        self.threads.supervise("history-local-scrapes", shared(), scrape::local::run);
         external::start(&self);
         self.threads.spawn(self.shards.while_leader(
             "history-push",

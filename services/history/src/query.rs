@@ -12,7 +12,7 @@ use promql::QueryLimits;
 use series::{Scope, Store};
 use tokio::time::{timeout, timeout_at};
 
-use crate::{History, Shared, Unavailable, read::Remote};
+use crate::{History, Shared, Unavailable, local::LocalView, read::Remote};
 
 /// Maximum duration of a query, including time in the queue.
 pub const QUERY_TIMEOUT: Duration = Duration::from_secs(120);
@@ -33,6 +33,7 @@ pub struct QueryContext<'a> {
     /// Reasons why acknowledged samples may be missing.
     pub warnings: Vec<String>,
     pub(crate) remote: Option<Remote<'a>>,
+    pub(crate) local: Option<LocalView>,
 }
 
 /// Cancels a query when its caller is dropped.
@@ -131,7 +132,8 @@ impl History {
     /// Fails if the local store is not open.
     pub fn context(&self, bounds: QueryLimits) -> Result<QueryContext<'_>, Unavailable> {
         let store = self.0.store()?;
-        Ok(QueryContext { store, bounds, warnings: Vec::new(), remote: Remote::new(self, store) })
+        let remote = Remote::new(self, store);
+        Ok(QueryContext { store, bounds, warnings: Vec::new(), remote, local: None })
     }
 }
 

@@ -27,6 +27,7 @@ use promql::{Error, Query, Steps};
 use series::{Matcher, Store};
 
 use crate::{History, QueryContext, Unavailable};
+pub(crate) use evaluate::merge;
 use remote::Purpose;
 pub(crate) use remote::{MAX_THREADS, Remote, State};
 

@@ -13,6 +13,7 @@ mod fetch;
 mod keyframes;
 mod limits;
 pub(crate) mod listing;
+pub(crate) mod local;
 mod no_targets;
 mod preview;
 mod profiles;
@@ -206,7 +207,17 @@ impl Default for TargetStates {
     }
 }
 
+impl Shared {
+    fn is_named(&self, name: &str) -> bool {
+        self.peers().is_empty() || self.shards.node_named(name) == Some(self.shards.node_id())
+    }
+}
+
 impl TargetStates {
+    pub(crate) fn count(&self) -> usize {
+        self.all.lock().len()
+    }
+
     /// Returns a problem for each target that is not scraped through our own fault.
     pub(crate) fn problems(&self, now: i64) -> Vec<Problem> {
         let all = self.all.lock();
@@ -299,10 +310,7 @@ async fn scrape_loop(shared: Arc<Shared>, target: Target, mut plans: watch::Rece
     };
     let is_own = |plan: &Plan| match &plan.place {
         Place::Leader => role.borrow().is_leader(),
-        Place::Node(name) => {
-            shared.peers().is_empty()
-                || shared.shards.node_named(name) == Some(shared.shards.node_id())
-        }
+        Place::Node(name) => shared.is_named(name),
         Place::Agent(_) | Place::Nowhere => false,
     };
     debug!(job = plan.job.name, url = %model::redact::url(&target.url), "target added");

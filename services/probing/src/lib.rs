@@ -8,6 +8,7 @@ mod cache;
 mod confirm;
 mod cost;
 mod details;
+mod extra_check;
 mod factory;
 mod feeding;
 mod full_source;

@@ -3,6 +3,7 @@
 //! Invariant: its own resource exists for as long as a job or an entry asks for a profile.
 
 mod feed;
+mod local;
 mod source;
 
 use std::{sync::Arc, time::Duration};
@@ -53,6 +54,7 @@ impl Profiles {
                 ended.run_until_cancelled(Box::pin(this.follow_catalog())).await;
             },
         ));
+        tasks::spawn_supervised("profiles-local", stop, self.clone(), local::run);
         Box::new(move |spec, probe| -> Arc<dyn Probe> {
             if spec.check.kind() != SOURCE || spec.id != ResourceId::of_source(SOURCE) {
                 return extend(spec, probe);

@@ -1,15 +1,16 @@
-//! Runs the checks of the shards whose quorum this node has lost, for the pager's unconfirmed alerts.
+//! Runs the checks of the shards in which this node cannot commit, into its local copy of the state.
 //!
-//! Invariant: the probes have no stores and the results go only to the pager, so they cause no write, event or action.
+//! Invariant: the probes have no stores and nothing leaves the copy, so they cause no write, event or action.
 
 use std::{collections::BTreeMap, panic::AssertUnwindSafe, sync::Arc, time::Duration};
 
 use actors::Pool;
 use futures_util::FutureExt;
-use kit::{ProbeResult, Probes};
+use hub::Hub;
+use kit::{Probe, ProbeResult, Probes};
 use model::{Resource, ResourceId, ResourceSpec, attempt::Side, pause};
 use pager::{CheckResult, Pager};
-use raft::Shards;
+use raft::{ReportBody, Shards};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tracing::debug;
@@ -20,8 +21,11 @@ use crate::{LocalNode, Probing, accepted_ports::reviewed};
 const START_SPACING: Duration = Duration::from_millis(2);
 /// A replica still changes while its quorum flaps.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(10);
+/// An agent leaves a node without a quorum again and again, to look for one that has it.
+const AGENT_RETRY_INTERVAL: Duration = Duration::from_secs(2);
 
 struct Checker {
+    hub: Hub,
     shards: Shards,
     pager: Pager,
     probes: Probes,
@@ -44,6 +48,7 @@ impl Probing {
         stop: &CancellationToken,
     ) {
         let checker = Checker {
+            hub: self.hub.clone(),
             shards: self.shards.clone(),
             pager: pager.clone(),
             probes,
@@ -108,38 +113,57 @@ impl Checker {
     async fn check(self: Arc<Self>, row: Arc<Resource>, delay: Duration) {
         sleep(delay).await;
         let spec = &row.spec;
-        let probe =
-            reviewed(&self.shards, spec, self.probes.build(spec, row.identity.owner.origin()));
+        let build = || self.probes.build(spec, row.identity.owner.origin());
+        let probe = reviewed(&self.shards, spec, self.hub.probe(spec).unwrap_or_else(build));
         loop {
+            // Another node may hold the agent's connection, so its absence is no result.
+            if agent_of(spec).is_some_and(|agent| !self.hub.is_connected_here(agent)) {
+                self.pager.observe_without_quorum(&row, None);
+                sleep(AGENT_RETRY_INTERVAL).await;
+                continue;
+            }
             let next = Instant::now() + spec.interval.as_duration();
-            let probing = self.pool.run(Arc::clone(&probe), spec.timeout.as_duration(), next);
-            // A crash is a missed check. A restart would run the probe again before its interval has passed.
-            let result = AssertUnwindSafe(probing).catch_unwind().await;
-            self.pager.observe_without_quorum(&row, result.ok().and_then(conclusion));
+            let result = self.run_once(&row, Arc::clone(&probe), next).await;
+            self.pager.observe_without_quorum(&row, result);
             sleep_until(next).await;
         }
     }
-}
 
-/// Excludes agents, which leave a node without a quorum, and sources, whose results would have to be stored.
-fn runs_on(own: &LocalNode, spec: &ResourceSpec) -> bool {
-    let needs_agent = spec.probe_agent.is_some() || spec.check.kind() == "agent";
-    spec.check.is_probed()
-        && !needs_agent
-        && own.kinds.of(&spec.check).is_some_and(|kind| !kind.is_source)
-        && spec.check.node().is_none_or(|node| node == own.name)
-        && (spec.probe_region.is_none() || spec.probe_region == own.region)
-}
-
-fn conclusion(result: ProbeResult) -> Option<CheckResult> {
-    let is_unreachable = result.attempt().side() == Side::Either;
-    match result {
-        ProbeResult::Concluded { outcome, metrics }
-        | ProbeResult::Diagnosed { outcome, metrics, .. } => {
-            Some(CheckResult { outcome, metrics, is_unreachable })
+    /// Returns `None` for a missed check.
+    async fn run_once(
+        &self,
+        row: &Resource,
+        probe: Arc<dyn Probe>,
+        next: Instant,
+    ) -> Option<CheckResult> {
+        let probing = self.pool.run(probe, row.spec.timeout.as_duration(), next);
+        // A crash is a missed check. A restart would run the probe again before its interval has passed.
+        let result: ProbeResult = AssertUnwindSafe(probing).catch_unwind().await.ok()?;
+        let is_unreachable =
+            row.spec.probe_agent.is_none() && result.attempt().side() == Side::Either;
+        let body = actors::report_body(&self.shards, row.id(), result);
+        self.shards.observe_locally(row, &body);
+        match body {
+            ReportBody::Result { outcome, .. } | ReportBody::Diagnosed { outcome, .. } => {
+                Some(CheckResult { outcome, is_unreachable })
+            }
+            _ => None,
         }
-        ProbeResult::Missed { .. } => None,
     }
+}
+
+/// Returns the agent that runs a check, or whose connection it checks.
+fn agent_of(spec: &ResourceSpec) -> Option<&str> {
+    let checked = spec.id.as_str().strip_prefix("agent:").filter(|_| spec.check.kind() == "agent");
+    spec.probe_agent.as_deref().or(checked)
+}
+
+/// Excludes sources, whose results would have to be stored.
+fn runs_on(own: &LocalNode, spec: &ResourceSpec) -> bool {
+    spec.check.is_probed()
+        && own.kinds.of(&spec.check).is_some_and(|kind| !kind.is_source)
+        && (spec.probe_agent.is_some() || spec.check.node().is_none_or(|node| node == own.name))
+        && (spec.probe_region.is_none() || spec.probe_region == own.region)
 }
 
 #[cfg(test)]
@@ -168,11 +192,10 @@ mod tests {
             (http(), true),
             (ResourceSpec { probe_region: Some("eu".into()), ..http() }, true),
             (ResourceSpec { probe_region: Some("us".into()), ..http() }, false),
-            (ResourceSpec { probe_agent: Some("edge".into()), ..http() }, false),
+            (ResourceSpec { probe_agent: Some("edge".into()), ..http() }, true),
             (spec("host", RunsOn::On("n1".to_owned())), true),
             (spec("host", RunsOn::On("n2".to_owned())), false),
             (spec("push", RunsOn::Reported(Millis(1))), false),
-            (spec("agent", RunsOn::Anywhere), false),
             (spec("docker", RunsOn::Anywhere), false),
         ] {
             assert_eq!(runs_on(&own, &spec), runs, "{spec:?}");

@@ -20,6 +20,7 @@ mod record;
 #[cfg(test)]
 mod tests;
 mod undecodable;
+pub mod voters;
 mod write;
 
 pub use collection::{Collection, Limits};

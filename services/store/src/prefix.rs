@@ -104,4 +104,6 @@ prefixes! {
     StatusUpdate = "status/",
     /// Local users, by name.
     User = "user/",
+    /// The number of voters per shard.
+    Voters = "voters",
 }

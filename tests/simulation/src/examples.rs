@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use crate::{
     check,
     operation::{
-        Event::{self, Acknowledge, Fault, Recovery},
+        Event::{self, Acknowledge, DependOn, Fault, Outage, Recovery},
         Operation::{self, Wait},
     },
     run::History,
@@ -14,7 +14,7 @@ use crate::{
         Part::{DataMount, PodMount, Raid, VarMount},
         Routes,
         Severity::{Critical, Warning},
-        Team,
+        Symptom, TICK, Team,
     },
 };
 
@@ -134,4 +134,19 @@ fn a_fault_that_flaps_beside_an_acknowledged_outage_stays_acknowledged() {
         db(Fault(VarMount, Critical)),
     ];
     assert_eq!(pages(true, &steps), 1);
+}
+
+#[test]
+fn a_healthy_parent_delays_a_page_by_at_most_one_tick() {
+    let web = |event| Operation::On(Id(Name::Web, Team::Shop), event);
+    let paged_at = |setup: &[Operation]| {
+        let routes = Routes { paging: Paging::Everything, ..Routes::default() };
+        let outage = [Wait(30), web(Outage(Symptom::ServerError)), Wait(110)];
+        let operations = [setup, &outage].concat();
+        let (transcript, _) =
+            check("the example", History { routes, is_upgraded: true, operations });
+        transcript.messages().map(|(at, _)| at).min().expect("the outage pages")
+    };
+    let with_parent = paged_at(&[web(DependOn(Id(Name::Api, Team::Shop)))]);
+    assert!(with_parent <= paged_at(&[]) + TICK, "paged at {with_parent} s");
 }

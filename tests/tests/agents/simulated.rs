@@ -154,7 +154,7 @@ fn response_to(request: Request, state: &mut State) -> Response {
     match request {
         Request::Ping => Response::Status(Status::default()),
         Request::Details(_) => Response::Details(None),
-        Request::Scrape(..) | Request::Assessments { .. } => {
+        Request::Scrape(..) | Request::Assessments { .. } | Request::RunExtra(..) => {
             panic!("version 0.3.0 cannot decode this")
         }
         Request::Action(..) => Response::Error("no actions".to_owned()),

@@ -1,7 +1,10 @@
 //! From resource health to a single page, and then acknowledgement and escalation.
 
 use anyhow::{Context, Result, ensure};
-use bellwether_tests::{Client, Method, Node, control, eventually};
+use bellwether_tests::{
+    Agent, Client, Config, Method, Node, agent, control, eventually,
+    targets::{Protocol, Targets},
+};
 use futures_util::future::try_join_all;
 use rand::seq::SliceRandom;
 use serde_json::{Value, json};
@@ -44,6 +47,47 @@ async fn a_pause_mutes_neither_dependents_nor_the_next_resource_with_its_id() ->
     client.delete("host:router", "delete").await?.success()?;
     assert_eq!(client.get(&path("host:router")).await?.status, 404);
     Ok(())
+}
+
+/// Without an extra check, each parent would delay the page by five minutes, which is longer than the test waits.
+#[tokio::test]
+async fn healthy_parents_on_a_node_and_an_agent_are_checked_instead_of_waited_for() -> Result<()> {
+    let to = ok_receiver()?;
+    let route = json!({"receiver": "team", "group_by": ["..."], "group_wait": "1s"});
+    let alerts = json!({"route": route, "receivers": [webhook("team", &to)]});
+    let liveness = json!({"id": "agent:web1", "type": "SERVICE", "name": "web1", "check": {"agent": {}},
+        "interval": "1s", "timeout": "1s", "failures": 1000});
+    let config = Config::new()
+        .extra(&format!("auth: {{}}\ntargets: {{ allow: [127.0.0.1] }}\nalerts: {alerts}"))
+        .resource(liveness);
+    let node = Node::start(&config).await?;
+    let client = node.client().with_token(&node.token(&["--role", "admin", "root"])?)?;
+    let mut web1 = Agent::prepare("web1", &agent::url(&node), &agent::token(&node, &[])?)?;
+    web1.start()?;
+    web1.connected(&client).await?;
+    let targets = Targets::start(Protocol::Http, 2).await?;
+    let router =
+        json!({"type": "ENDPOINT", "name": "router", "interval": "1h", "check": targets.check(0)});
+    let proxy = json!({"type": "ENDPOINT", "name": "proxy", "interval": "1h", "check": targets.check(1),
+        "probe_agent": "web1"});
+    for (id, parent) in [("endpoint:router", router), ("endpoint:proxy", proxy)] {
+        client.put_until_acknowledged(id, &parent, id, WAIT_TIMEOUT).await?;
+        eventually("the parent is healthy", WAIT_TIMEOUT, async || {
+            ensure!(client.resource(id).await?["health_status"] == "HEALTHY");
+            Ok(())
+        })
+        .await?;
+    }
+    declare(&client, "host:shop", &["endpoint:router", "endpoint:proxy", "agent:web1"]).await?;
+
+    report(&client, "host:shop", "critical").await?;
+    let is_paged =
+        |call: &bellwether_tests::receiver::Call| call.body.to_string().contains("host:shop");
+    eventually("the shop pages", WAIT_TIMEOUT, async || {
+        ensure!(to.calls("/team").iter().any(is_paged));
+        Ok(())
+    })
+    .await
 }
 
 /// Three racks: one changes state before its hosts, one after them, and one at a random point among them.

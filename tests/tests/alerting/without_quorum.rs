@@ -1,13 +1,16 @@
 //! Pages that the leader cannot send itself, or for which there is no leader.
 
-use std::sync::{
-    Arc,
-    atomic::{AtomicU16, Ordering::Relaxed},
+use std::{
+    collections::BTreeSet,
+    sync::{
+        Arc,
+        atomic::{AtomicU16, Ordering::Relaxed},
+    },
 };
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use bellwether_tests::{Cluster, Config, cluster::leader_of_meta, eventually, receiver::Reply};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::support::*;
 
@@ -69,4 +72,58 @@ async fn a_follower_sends_for_the_leader_and_pages_alone_until_the_quorum_return
         .await?;
     }
     Ok(())
+}
+
+#[tokio::test]
+async fn the_last_node_pages_for_a_rule_and_a_failed_job_but_not_for_what_is_absent() -> Result<()>
+{
+    let length = Arc::new(AtomicU16::new(0));
+    let served = Arc::clone(&length);
+    let exporter = receiver(move |_| Reply::of(200, &format!("queue {}\n", served.load(Relaxed))))?;
+    let to = ok_receiver()?;
+    let files = tempfile::tempdir()?;
+    let rules = json!({"groups": [{"name": "shop", "interval": "1s", "rules": [
+        {"alert": "LongQueue", "expr": "queue > 5"},
+        {"alert": "NoQueue", "expr": "absent(queue < 5) and on() max(queue) > 5"},
+    ]}]});
+    let rule_file = files.path().join("shop.yml");
+    std::fs::write(&rule_file, rules.to_string())?;
+    let route = json!({"matchers": ["unconfirmed_by=~.+"], "receiver": "team"});
+    let alerts = json!({
+        "route": {"receiver": "nobody", "routes": [route]},
+        "receivers": [{"name": "nobody"}, webhook("team", &to)],
+        "rule_files": [rule_file],
+    });
+    let targets = json!([{"targets": [exporter.url.trim_start_matches("http://")]}]);
+    let job = json!({"job_name": "shop", "scrape_interval": "1s", "static_configs": targets});
+    let history = json!({"scrape_configs": [job]});
+    let config = Config::new().shards(1).extra(&format!("alerts: {alerts}\nhistory: {history}"));
+    let mut cluster = Cluster::start(3, &config).await?;
+    let client = cluster.nodes[0].client();
+    let job = json!({"type": "SERVICE", "name": "backup", "failures": 1, "check": {"push": {"ttl": "1h"}}});
+    client.put_until_acknowledged("service:backup", &job, "backup", WAIT_TIMEOUT).await?;
+    let ping = client.get("/api/v1/infrastructure/resources/service:backup/ping").await?.json();
+    let (_, key) =
+        ping["ping_url"].as_str().and_then(|url| url.rsplit_once('/')).context("no URL")?;
+
+    cluster.nodes[1].kill()?;
+    cluster.nodes[2].kill()?;
+    length.store(9, Relaxed);
+    client.get(&format!("/ping/{key}/1")).await?.success()?;
+
+    let paged = || {
+        let calls = to.calls("/team");
+        let alerts = calls.iter().flat_map(|call| call.body["alerts"].as_array().cloned());
+        let name = |alert: Value| {
+            let labels = &alert["labels"];
+            labels["resource_id"].as_str().or(labels["alertname"].as_str()).map(str::to_owned)
+        };
+        alerts.flatten().filter_map(name).collect::<BTreeSet<_>>()
+    };
+    eventually("the rule and the job page, and nothing else", WAIT_TIMEOUT, async || {
+        let paged = paged();
+        ensure!(paged.iter().eq(["LongQueue", "service:backup"]), "{paged:?}");
+        Ok(())
+    })
+    .await
 }

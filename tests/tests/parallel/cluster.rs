@@ -249,12 +249,9 @@ async fn a_drained_node_holds_nothing_and_one_that_was_removed_stays_out() -> Re
         .collect();
     ensure!(names == ["n1", "n2", "n4"], "{names:?}");
     let mut gone = cluster.nodes.remove(2);
-    eventually("the removed node logs its removal", WAIT_TIMEOUT, async || {
-        ensure!(gone.log_tail().contains("was removed from the cluster"), "not yet");
-        Ok(())
-    })
-    .await?;
-    gone.kill()?;
+    ensure_exits_as_removed(&mut gone).await?;
+    gone.start_process()?;
+    ensure_exits_as_removed(&mut gone).await?;
     cluster.formed().await?;
     ensure_cannot_rejoin(&mut gone).await?;
 
@@ -283,6 +280,14 @@ async fn a_drained_node_holds_nothing_and_one_that_was_removed_stays_out() -> Re
         Ok(())
     })
     .await
+}
+
+async fn ensure_exits_as_removed(gone: &mut Node) -> Result<()> {
+    let status = gone.exited(WAIT_TIMEOUT).await?;
+    let log = gone.log_tail();
+    ensure!(status.code() == Some(2), "exited with {status}:\n{log}");
+    ensure!(log.contains("bellwether cluster allow n3"), "{log}");
+    Ok(())
 }
 
 /// Checks that a removed node with its certificate and an empty data directory cannot rejoin, and reports the command

@@ -42,3 +42,30 @@ async fn a_missed_run_is_critical_only_if_declared_so_and_also_after_a_failover(
         .await?;
     becomes(&other, "strict", "CRITICAL", "the last report was ok").await
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn pings_without_a_quorum_are_replayed_in_order_after_a_restart() -> Result<()> {
+    let mut cluster = Cluster::start(3, &Config::new().shards(1)).await?;
+    let client = cluster.nodes[0].client();
+    let check = json!({"push": {"ttl": "1h"}});
+    let body =
+        json!({"type": "SERVICE", "name": "job", "failures": 1, "successes": 1, "check": check});
+    client.put_until_acknowledged("job", &body, "job", WAIT_TIMEOUT).await?;
+    let url = client.get("/api/v1/infrastructure/resources/job/ping").await?.success()?.json();
+    let (_, key) =
+        url["ping_url"].as_str().and_then(|url| url.rsplit_once('/')).context("no ping URL")?;
+
+    cluster.nodes[1].kill()?;
+    cluster.nodes[2].kill()?;
+    for signal in ["1", "0?msg=second+run"] {
+        client.get(&format!("/ping/{key}/{signal}")).await?.success()?;
+    }
+    cluster.nodes[0].kill()?;
+    for node in &mut cluster.nodes {
+        node.start_process()?;
+    }
+    becomes(&client, "job", "HEALTHY", "second run").await?;
+    let events = json!(client.events("job", 0).await?).to_string();
+    ensure!(events.contains("exited with code 1"), "{events}");
+    Ok(())
+}

@@ -25,4 +25,5 @@ mod scripts;
 mod sinks;
 mod teams;
 mod traces;
+mod voters;
 mod watch;

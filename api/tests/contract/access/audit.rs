@@ -104,3 +104,15 @@ async fn attempts_have_their_own_log_and_quote_no_input() {
     let changes = node.get(&admin, "/api/v1/audit/export").await;
     assert_eq!(changes.header("bellwether-audit-last"), "2");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_change_of_the_voters_is_audited() {
+    let node = SecuredNode::start().await;
+    let (admin, _) = node.token(json!({"role": "admin"})).await;
+    let set = node.send_as(&admin, "PUT", "/api/v1/cluster/voters", json!({"voters": 5})).await;
+    assert_eq!(set.status, 200, "{}", set.text());
+    let entries = node.get(&admin, "/api/v1/audit").await.json();
+    let mut changes = entries.as_array().unwrap().iter().map(|entry| &entry["deed"]);
+    let entry = changes.find(|entry| entry["object"] == "voters").unwrap();
+    assert_eq!((&entry["before"], &entry["after"]), (&json!(3), &json!(5)));
+}

@@ -20,6 +20,8 @@
   "peers" $peers
   "tls" (dict "ca_file" "/etc/bellwether-certs/ca.pem")
   "auth" dict }}
+{{- /* The default is left out, because older images reject the key, and it would restart the pods. */}}
+{{- if eq (int .Values.voters) 5 }}{{ $_ := set $defaults.cluster "voters" 5 }}{{ end }}
 {{- mergeOverwrite $defaults (deepCopy .Values.config) | toYaml }}
 {{- end }}
 

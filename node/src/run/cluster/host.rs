@@ -7,7 +7,7 @@ use model::NodeId;
 use net::{Host, Joined, Joining, Outcome, Standing};
 use raft::{CertIdentity, NodeStanding, Rejection, Shards};
 
-use super::lost::LostMembers;
+use super::{lost::LostMembers, removal};
 
 /// The versions that cannot read a log with [`raft::CONFIG_RULES`]. Version 0.2.0 reports itself as 0.1.0.
 const OLDER_VERSIONS: [&str; 2] = ["0.1.0", "0.3.0"];
@@ -16,6 +16,7 @@ const OLDER_VERSIONS: [&str; 2] = ["0.1.0", "0.3.0"];
 pub(super) fn host(shards: &Shards, name: &str, replaces: bool) -> Host {
     let (answering, admitting, barring) = (shards.clone(), shards.clone(), shards.clone());
     let (joining, standing, reaching) = (shards.clone(), shards.clone(), shards.clone());
+    let removing = shards.clone();
     let lost_members = Arc::new(LostMembers::new(replaces));
     Host {
         name: name.to_owned(),
@@ -29,6 +30,7 @@ pub(super) fn host(shards: &Shards, name: &str, replaces: bool) -> Host {
         ban_reason: Arc::new(move |certificate| {
             barring.check_ban(certificate).map(|rejection| rejection.to_string())
         }),
+        is_removed: Arc::new(move |node| removal::is_removed(&removing, node)),
         on_reachable: Arc::new(move |node| reaching.on_reconnect(node)),
         join: Arc::new(move |request, certificate| {
             let (shards, lost_members) = (joining.clone(), Arc::clone(&lost_members));

@@ -12,7 +12,7 @@ use tokio::{task::JoinHandle, time::sleep};
 use tokio_util::sync::CancellationToken;
 use tracing::{debug, error, warn};
 
-use super::{Network, host};
+use super::{Network, host, removal};
 
 /// The time to wait for incoming connections before announcing this node's address.
 const ANNOUNCE_INTERVAL: Duration = Duration::from_secs(3);
@@ -26,10 +26,11 @@ pub(in crate::run) struct Member {
 }
 
 impl Member {
-    /// Starts the tasks.
+    /// Starts the tasks. They cancel `removed` if this node is removed from the cluster.
     pub(in crate::run) fn start(
         (network, shards): (Option<&Network>, &Shards),
         (facts, joined, announcement): (NodeDescription, Option<&Joined>, Option<Joining>),
+        removed: &CancellationToken,
         stop: &CancellationToken,
     ) -> Self {
         let stop = stop.child_token();
@@ -49,14 +50,21 @@ impl Member {
             spawn_supervised("cluster-key", &stop, shards.clone(), move |shards| {
                 register_key(shards, credentials.clone())
             });
+            let watched = (network.clone(), shards.clone(), removed.clone());
+            spawn_supervised("cluster-removal", &stop, watched, removal::watch);
             if let Some(joining) = announcement {
                 let network = network.clone();
                 spawn_supervised("cluster-announce", &stop, shards.clone(), move |shards| {
                     announce(network.clone(), shards, joining.clone())
                 });
             }
-            // A node serves reads from its own replicas, so it needs one of every shard.
-            shards.reconcile(Policy { everywhere: true, ..Policy::default() })
+            let stored = shards.clone();
+            shards.reconcile(move || Policy {
+                replicas: store::voters::get(&stored),
+                // A node serves reads from its own replicas, so it needs one of every shard.
+                everywhere: true,
+                ..Policy::default()
+            })
         });
         Self { reconciling, stop }
     }
@@ -117,8 +125,7 @@ async fn sync_address_book(address_book: AddressBook, shards: Shards) {
 }
 
 /// Announces this node's address to the configured peers while none is connected or its stored metadata is outdated,
-/// because peers dial the address that they know. The repeated join request carries the address, and also reveals
-/// whether the node was removed.
+/// because peers dial the address that they know. The repeated join request carries the address.
 async fn announce(network: Network, shards: Shards, joining: Joining) {
     let mut last_error = String::new();
     loop {

@@ -130,6 +130,7 @@ impl Waiting {
             handle_call: Arc::new(move |_, _, _| ready(Err(rejection())).boxed()),
             admit: Arc::new(move |_, _, _| Err(rejection())),
             ban_reason: Arc::new(|_| None),
+            is_removed: Arc::new(|_| false),
             on_reachable: Arc::new(|_| {}),
             join: Arc::new(|_, _| ready(Outcome::Waiting).boxed()),
             standing: Arc::new(move || Standing::Waiting {

@@ -155,6 +155,10 @@ resources:
             host_names::host("zone", zone, found);
         }
     }
+
+    fn is_repeatable(&self) -> bool {
+        true
+    }
 }
 
 pub(super) fn zone_name(text: &str) -> Option<Name> {

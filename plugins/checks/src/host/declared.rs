@@ -124,4 +124,8 @@ Key::new("ignore", ValueType::List(100, &ValueType::Text(300)), "Rules, mount po
     fn runs(&self) -> RunsOn {
         runs_on(self.node.as_deref())
     }
+
+    fn is_repeatable(&self) -> bool {
+        true
+    }
 }

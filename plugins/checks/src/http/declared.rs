@@ -241,4 +241,8 @@ resources:
         let origin = |check: &Self| Url::parse(&check.url).ok().map(|url| url.origin());
         self.routing() == previous.routing() && origin(self) == origin(previous)
     }
+
+    fn is_repeatable(&self) -> bool {
+        matches!(self.method.as_str(), "GET" | "HEAD" | "OPTIONS")
+    }
 }

@@ -46,4 +46,8 @@ resources:
     fn warnings(&self, found: &mut KeyProblems) {
         host_names::host("host", &self.host, found);
     }
+
+    fn is_repeatable(&self) -> bool {
+        true
+    }
 }

@@ -77,4 +77,8 @@ resources:
     fn runs(&self) -> RunsOn {
         runs_on(self.node.as_deref())
     }
+
+    fn is_repeatable(&self) -> bool {
+        true
+    }
 }

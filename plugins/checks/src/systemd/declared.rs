@@ -62,6 +62,10 @@ resources:
     fn runs(&self) -> RunsOn {
         runs_on(self.node.as_deref())
     }
+
+    fn is_repeatable(&self) -> bool {
+        true
+    }
 }
 
 /// Accepts the characters of systemd.unit(5), which exclude paths and patterns.

@@ -46,4 +46,8 @@ resources:
     fn warnings(&self, found: &mut KeyProblems) {
         host_names::address(&self.address, found);
     }
+
+    fn is_repeatable(&self) -> bool {
+        self.send.is_none()
+    }
 }

@@ -103,4 +103,8 @@ resources:
     fn secrets_used(&self) -> Vec<(String, SecretDestination)> {
         self.certificates.secrets_used(&self.destinations())
     }
+
+    fn is_repeatable(&self) -> bool {
+        true
+    }
 }

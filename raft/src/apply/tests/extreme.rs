@@ -225,6 +225,7 @@ impl Any {
                 Command::Bootstrap(BootstrapParams { cluster, shards: self.small() })
             }
             1 => Command::TermStarted,
+            48 => Command::DiskWasFull,
             2 => Command::Tick,
             3 => {
                 let (spec, owner, precondition) = (self.spec(), self.owner(), self.precondition());
@@ -364,9 +365,12 @@ impl Any {
                 Command::Backfill(Box::new(crate::Backfill { agent, sources, results }))
             }
             36 => {
-                use crate::JobEvent::{Finished, KeyRotated, Started};
-                let events = [Started, KeyRotated, Finished(model::Outcome::critical(self.text()))];
-                events[self.below(3)].clone().into_command(self.id())
+                use crate::JobEvent::{Finished, KeyRotated, Late, Started};
+                let outcome = model::Outcome::critical(self.text());
+                let start = Late { at: self.wall(), outcome: None };
+                let end = Late { at: self.wall(), outcome: Some(outcome.clone()) };
+                let events = [Started, KeyRotated, Finished(outcome), start, end];
+                events[self.below(5)].clone().into_command(self.id())
             }
             37 => super::job::recurring(self.window()),
             38 => {

@@ -86,6 +86,39 @@ fn semantics_4_a_run_during_an_outage_of_the_monitor_is_unknown() {
 }
 
 #[test]
+fn late_pings_keep_their_times_and_never_replace_a_newer_report() {
+    let mut log = daily_job(1);
+    let late = |hour: u64, outcome: Option<Outcome>| JobEvent::Late {
+        at: WallTime((hour * HOUR).cast_signed()),
+        outcome,
+    };
+    let failure = late(3, Some(Outcome::critical("no tape")));
+    log.wall_offset = 5 * HOUR;
+    record(&mut log, 5, late(2, None));
+    assert_eq!(record(&mut log, 5, failure.clone()), HealthStatus::Critical);
+    let duration = log.resource("job").state.metrics.get("run_duration_seconds").unwrap();
+    assert_eq!(duration.round(), 3_600.0);
+    assert_eq!(record(&mut log, 5, late(4, Some(Outcome::passed()))), HealthStatus::Healthy);
+
+    // A node repeats its pings after a restart.
+    record(&mut log, 5, late(2, None));
+    assert_eq!(record(&mut log, 5, failure), HealthStatus::Healthy);
+    let job = log.resource("job").state.job.clone().unwrap();
+    assert_eq!(job.started, None);
+    assert_eq!(job.settled.wall, WallTime((4 * HOUR).cast_signed()));
+}
+
+#[test]
+fn semantics_4_a_run_during_a_full_disk_is_unknown() {
+    let mut log = daily_job(1);
+    log.at(23 * HOUR).apply(Command::Tick);
+    log.at(26 * HOUR).apply(Command::DiskWasFull);
+    let late = missed(&log);
+    assert_eq!(record(&mut log, 26, late.clone()), HealthStatus::Healthy);
+    assert_eq!(record(&mut log, 29, late), HealthStatus::Unknown);
+}
+
+#[test]
 fn a_recurring_window_advances_unless_it_was_changed() {
     let mut log = Harness::meta();
     let window = super::window(&log, 60);

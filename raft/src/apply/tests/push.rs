@@ -87,6 +87,19 @@ fn semantics_2_a_job_gets_as_long_to_report_as_the_shard_was_down() {
 }
 
 #[test]
+fn semantics_2_a_job_gets_as_long_to_report_as_the_disk_was_full() {
+    let mut log = job(RULES, DAY);
+    report(&mut log, MINUTE, Outcome::passed(), Metrics::default());
+    assert!(!is_overdue(&mut log, DAY));
+    for hours in [1, 2] {
+        log.at(DAY + hours * HOUR).apply(Command::DiskWasFull);
+        log.reload();
+    }
+    assert!(!is_overdue(&mut log, DAY + 4 * HOUR - 1));
+    assert!(is_overdue(&mut log, DAY + 4 * HOUR));
+}
+
+#[test]
 fn semantics_2_a_crash_loop_postpones_a_deadline_by_about_six_minutes() {
     // The time after an idle shard's last entry counts as downtime.
     for (downtime, uptime) in [(1_000, 19_000), (20_000, 0)] {

@@ -4,7 +4,18 @@ use std::{collections::BTreeSet, time::Duration};
 
 use model::NodeId;
 
-use super::{Group, Node, Policy, Standing, View};
+use super::{Group, META, Node, Policy, Standing, View};
+use crate::cluster::fitness::{Fitness, Handicap};
+
+/// A node's fitness to lead one group. The lowest rank is the fittest.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Rank<'a> {
+    /// The worst first, so that it decides the order.
+    pub(super) handicaps: &'a [Handicap],
+    has_trouble: bool,
+    /// True if the group is `meta`, and must not move to the node yet.
+    pub(super) declines: bool,
+}
 
 /// A view combined with a policy.
 pub(super) struct Cluster<'a> {
@@ -68,17 +79,14 @@ impl<'a> Cluster<'a> {
         voters.filter(|id| self.can_take(*id) && !group.lagging.contains(id))
     }
 
-    /// Returns true if the node has all encryption keys that are in use.
-    pub(super) fn has_keys(&self, id: NodeId) -> bool {
-        !self.policy.without_key.contains(&id)
-    }
-
-    /// Narrows possible leaders to those with all keys, if there are any.
-    pub(super) fn prefer_with_keys(&self, mut nodes: Vec<NodeId>) -> Vec<NodeId> {
-        if nodes.iter().any(|id| self.has_keys(*id)) {
-            nodes.retain(|id| self.has_keys(*id));
-        }
-        nodes
+    /// Returns a node's fitness to lead a group.
+    pub(super) fn rank(&self, id: NodeId, group: u64) -> Rank<'a> {
+        let rank = |fitness: &'a Fitness| Rank {
+            handicaps: &fitness.handicaps,
+            has_trouble: fitness.trouble.is_some(),
+            declines: group == META && fitness.declines_meta,
+        };
+        self.policy.fitness.get(&id).map(rank).unwrap_or_default()
     }
 
     /// Returns the node's short name, for lists.

@@ -8,6 +8,7 @@ use std::{
 use model::NodeId;
 
 use super::{Group, cluster::Cluster};
+use crate::cluster::fitness::Handicap;
 
 /// A group whose leadership can move to another voter.
 pub(super) struct MovableLeader {
@@ -55,8 +56,13 @@ impl<'a> LeaderCounts<'a> {
     /// Returns a group's leader and eligible voters, if its leader is known.
     pub(super) fn seat(&self, number: u64, group: &Group) -> Option<MovableLeader> {
         let leader = self.cluster.leader(group)?;
-        let with_space = self.cluster.successors(group).filter(|id| !group.full.contains(id));
-        let mut eligible = self.cluster.prefer_with_keys(with_space.collect());
+        let own = self.cluster.rank(leader, number);
+        let is_as_fit = |id: &NodeId| {
+            let rank = self.cluster.rank(*id, number);
+            let accepts = *id == leader || !rank.declines;
+            accepts && rank <= own && !rank.handicaps.contains(&Handicap::DiskFull)
+        };
+        let mut eligible: Vec<_> = self.cluster.successors(group).filter(is_as_fit).collect();
         if eligible.iter().any(|id| self.preferred(*id)) {
             eligible.retain(|id| self.preferred(*id));
         }

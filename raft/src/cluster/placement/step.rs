@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use model::NodeId;
 
 use super::{Action, Group, META, cluster::Cluster, target::Target};
+use crate::cluster::fitness::Handicap;
 
 /// A group's next step.
 pub(super) enum Next {
@@ -41,10 +42,7 @@ impl GroupMove<'_> {
             return self.leaderless();
         };
         let successors = self.successors(&self.aim.voters);
-        let reason = cluster
-            .leaving(leader)
-            .or_else(|| self.is_full(leader, &successors))
-            .or_else(|| self.lacks_key(leader, &successors));
+        let reason = cluster.leaving(leader).or_else(|| self.is_less_fit(leader, &successors));
         match reason {
             Some(reason) if !successors.is_empty() => Next::HandOver { heirs: successors, reason },
             _ if self.is_at_target() => self.learners(),
@@ -92,28 +90,29 @@ impl GroupMove<'_> {
         Next::Blocked("no leader is known".to_owned())
     }
 
-    /// Returns a reason to transfer leadership if the leader's disk is full and a successor's is not.
-    fn is_full(&self, leader: NodeId, successors: &[NodeId]) -> Option<String> {
-        let full = &self.group.full;
-        let gives_way = full.contains(&leader) && successors.iter().any(|id| !full.contains(id));
-        gives_way.then(|| format!("the disk of {} is full", self.cluster.label(leader)))
+    /// Returns a reason to transfer leadership if the successors have milder handicaps than the leader.
+    fn is_less_fit(&self, leader: NodeId, successors: &[NodeId]) -> Option<String> {
+        let own = self.cluster.rank(leader, self.number);
+        let worst = *own.handicaps.first()?;
+        let successor = self.cluster.rank(*successors.first()?, self.number);
+        let can_work = match worst {
+            Handicap::Starved | Handicap::Flapping => true,
+            Handicap::WithoutKey | Handicap::DiskFull => false,
+        };
+        if successor.handicaps >= own.handicaps || (successor.declines && can_work) {
+            return None;
+        }
+        Some(format!("{} {}", self.cluster.label(leader), worst.describe()))
     }
 
-    /// Returns a reason to transfer leadership if the leader lacks an encryption key and a successor does not.
-    fn lacks_key(&self, leader: NodeId, successors: &[NodeId]) -> Option<String> {
-        let cluster = self.cluster;
-        let gives_way =
-            !cluster.has_keys(leader) && successors.iter().any(|id| cluster.has_keys(*id));
-        gives_way.then(|| format!("{} lacks an encryption key", cluster.label(leader)))
-    }
-
-    /// Returns the staying voters that can lead now, preferring those whose disk is not full, then those with all keys.
+    /// Returns the fittest of the staying voters that can lead now.
     fn successors(&self, set: &BTreeSet<NodeId>) -> Vec<NodeId> {
-        let successors = self.cluster.successors(self.group);
-        let successors = successors.filter(|id| set.contains(id) && self.aim.voters.contains(id));
-        let (full, with_space): (Vec<_>, Vec<_>) =
-            successors.partition(|id| self.group.full.contains(id));
-        self.cluster.prefer_with_keys(if with_space.is_empty() { full } else { with_space })
+        let stays = |id: &NodeId| set.contains(id) && self.aim.voters.contains(id);
+        let mut successors: Vec<_> = self.cluster.successors(self.group).filter(stays).collect();
+        let rank = |id: &NodeId| self.cluster.rank(*id, self.number);
+        let best = successors.iter().map(rank).min();
+        successors.retain(|id| Some(rank(id)) == best);
+        successors
     }
 
     fn towards(&self, leader: NodeId) -> Next {

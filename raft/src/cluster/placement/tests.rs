@@ -4,6 +4,7 @@ mod builder;
 mod drains;
 mod end_state;
 mod examples;
+mod fitness;
 mod growth;
 mod rng;
 mod simulation;

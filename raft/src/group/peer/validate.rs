@@ -43,6 +43,7 @@ impl Group {
             Command::Bootstrap(_)
             | Command::TermStarted
             | Command::Tick
+            | Command::DiskWasFull
             | Command::RaiseRules(_)
             | Command::SinkCursor(_) => Err("only the leader may propose this command".to_owned()),
             Command::Register(registration) => check_durations(&registration.spec),

@@ -61,26 +61,13 @@ pub(super) struct Selection<'a> {
     dispatcher: &'a Dispatcher,
     settings: &'a Settings,
     now: Now,
-    has_all_alerts: bool,
     delivered: OnceCell<BTreeMap<Fingerprint, BTreeSet<&'a str>>>,
     inhibitors: OnceCell<Inhibitors<'a>>,
 }
 
 impl<'a> Selection<'a> {
     pub(super) fn new(dispatcher: &'a Dispatcher, settings: &'a Settings, now: Now) -> Self {
-        Self {
-            dispatcher,
-            settings,
-            now,
-            has_all_alerts: true,
-            delivered: OnceCell::new(),
-            inhibitors: OnceCell::new(),
-        }
-    }
-
-    /// Assumes that each cause fires, because the cluster or another node may have paged it.
-    pub(super) fn without_quorum(self) -> Self {
-        Self { has_all_alerts: false, ..self }
+        Self { dispatcher, settings, now, delivered: OnceCell::new(), inhibitors: OnceCell::new() }
     }
 
     /// Lifts the suppression of the representatives, and marks the resources whose cause does not fire.
@@ -106,7 +93,7 @@ impl<'a> Selection<'a> {
             match involved.get(&root) {
                 // Maintenance is meant to notify no one.
                 Some(root) if outage_level(root).is_none() => {}
-                Some(root) if !self.has_all_alerts || self.is_paging(root) => {
+                Some(root) if self.is_paging(root) => {
                     self.choose(root, affected, causes, cache);
                 }
                 _ => {

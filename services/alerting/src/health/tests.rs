@@ -7,6 +7,7 @@ mod endings;
 mod examples;
 mod flapping;
 mod inhibition;
+mod parent_checks;
 mod scopes;
 mod teams;
 mod unconfirmed;

@@ -20,7 +20,9 @@ use series::Batch;
 use tokio::time::{Instant, sleep};
 use tracing::{debug, warn};
 
-use super::{add_external_labels, independent_batches, rejected::RejectedInputs};
+use super::{
+    add_external_labels, could_fire_for_gap, independent_batches, rejected::RejectedInputs,
+};
 use crate::{
     Settings,
     external_store::{Dependencies, Dependency},
@@ -49,6 +51,8 @@ pub(super) struct Tick {
     pub(super) keep_firing_for: Millis,
     /// True if no alert may resolve.
     pub(super) is_held: bool,
+    /// The time since the cluster last could not scrape or store samples.
+    pub(super) since_gap: Option<Millis>,
     pub(super) dependencies: Dependencies,
     /// See [`Evaluator::rules_without_counts`].
     pub(super) without_counts: BTreeSet<String>,
@@ -71,7 +75,7 @@ pub(super) enum Failure {
     Paused(String),
 }
 
-type Outcomes = Vec<Result<Evaluation, Failure>>;
+pub(super) type Outcomes = Vec<Result<Evaluation, Failure>>;
 
 pub(super) struct Evaluator<'a> {
     pub(super) leader: &'a LeaderState,
@@ -127,7 +131,7 @@ impl<'a> Evaluator<'a> {
             self.apply(&indexes, outcomes, tick, at).await;
             debug!(group = self.group.name, ?lane, rules = indexes.len(), elapsed = ?began.elapsed(), "evaluated rules");
         }
-        if let Some(all) = self.leader.shared.evaluations.lock().as_mut() {
+        if let Some(all) = self.leader.evaluations().lock().as_mut() {
             let elapsed = began.elapsed().as_secs_f64();
             let (timestamp, seconds) = all.groups.entry(self.number).or_default();
             if lane == Lane::Local {
@@ -167,6 +171,10 @@ impl<'a> Evaluator<'a> {
         at: WallTime,
         lane: Lane,
     ) -> Result<Outcomes, Failure> {
+        let timeout = self.interval.as_duration().max(MIN_TIMEOUT);
+        if self.leader.is_local {
+            return self.query_locally(indexes, at, timeout).await;
+        }
         let settings = Arc::clone(self.settings);
         let number = self.number;
         let indexes = indexes.to_vec();
@@ -175,7 +183,6 @@ impl<'a> Evaluator<'a> {
             rules.map(|rule| evaluate_rule(rule, &context, &settings, at)).collect()
         };
         let history = &self.leader.shared.history;
-        let timeout = self.interval.as_duration().max(MIN_TIMEOUT);
         match lane {
             Lane::Local => {
                 let outcomes = history.query(timeout, move |context| {
@@ -214,6 +221,10 @@ impl<'a> Evaluator<'a> {
                 _ if may_lack_series && rule.alerts_on_absence() => {
                     Err(Failure::Paused(RECOVERING.to_owned()))
                 }
+                _ if tick.since_gap.is_some_and(|since| could_fire_for_gap(rule, since)) => {
+                    debug!(rule = rule.name, "raising no new alert after a gap in the samples");
+                    self.raise(rule, Vec::new(), tick, true)
+                }
                 Evaluation::Alerts(wanted) => {
                     self.raise(rule, wanted, tick, tick.is_held || may_lack_series || lacks_counts)
                 }
@@ -232,7 +243,10 @@ impl<'a> Evaluator<'a> {
             results.push((rule, result));
         }
         let mut write_error = None;
-        if !batch.is_empty() {
+        if self.leader.is_local {
+            // A series that is not recorded only holds the rules that read it.
+            let _ = shared.history.record_locally(&self.group.scope, batch).await;
+        } else if !batch.is_empty() {
             let stored = shared
                 .history
                 .record_within(&self.group.scope, batch, self.interval.as_duration() / 2)
@@ -305,7 +319,7 @@ impl<'a> Evaluator<'a> {
             Some(Failure::Paused(_)) => true,
             Some(Failure::Rule(_)) | None => false,
         };
-        let mut all = shared.evaluations.lock();
+        let mut all = self.leader.evaluations().lock();
         let Some(all) = all.as_mut() else { return };
         all.paused.remove(&rule.origin);
         all.paused.extend(is_paused.then(|| rule.origin.clone()));
@@ -327,7 +341,7 @@ impl<'a> Evaluator<'a> {
     }
 }
 
-fn evaluate_rule(
+pub(super) fn evaluate_rule(
     rule: &Rule,
     context: &QueryContext<'_>,
     settings: &Settings,

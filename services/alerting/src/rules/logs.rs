@@ -38,7 +38,7 @@ impl Evaluator<'_> {
                 self.evaluate_log_rule(source, index, tick)
             })
             .await;
-        if let Some(all) = self.leader.shared.evaluations.lock().as_mut() {
+        if let Some(all) = self.leader.evaluations().lock().as_mut() {
             all.groups.insert(self.number, (tick.timestamp, began.elapsed().as_secs_f64()));
         }
     }
@@ -48,7 +48,7 @@ impl Evaluator<'_> {
         let outcome = self.count_lines(source, index, at).await;
         let is_available = !matches!(outcome, Err(Failure::Paused(_)));
         let mut tick = tick.clone();
-        if let Some(all) = self.leader.shared.evaluations.lock().as_mut() {
+        if let Some(all) = self.leader.evaluations().lock().as_mut() {
             // After an outage, the store lacks the lines that their senders still have to retry.
             let origin = &self.group.rules[index].origin;
             let outage = Outage::after(all.log_outages.remove(origin), is_available, at);
@@ -118,7 +118,7 @@ impl Evaluator<'_> {
             groups.flat_map(|group| &group.rules).filter(|rule| !rule.is_alert).collect()
         };
         let mut failing = recording(true);
-        if let Some(all) = self.leader.shared.evaluations.lock().as_ref() {
+        if let Some(all) = self.leader.evaluations().lock().as_ref() {
             failing.retain(|rule| {
                 all.errors.contains_key(&rule.origin) || all.log_outages.contains_key(&rule.origin)
             });

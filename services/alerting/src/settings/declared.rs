@@ -66,7 +66,7 @@ const OWN_KEYS: &[Key] = &[
     Key::new(
         "without_quorum",
         BOOLEAN,
-        "After a minute without a quorum, run the checks on this node and send unconfirmed alerts.",
+        "While this node cannot commit, run checks, scrapes and rules on it, and send unconfirmed alerts.",
     )
     .defaults_to("true"),
     Key::new(

@@ -1,6 +1,6 @@
-//! Supplies the unconfirmed alerts with this node's replica, its own check results and the findings of its peers.
+//! Starts this node's own pipeline while it cannot commit, and compares its results with those of its peers.
 //!
-//! A shard without a quorum is checked locally. If only `meta` has none, the shards' own results are used.
+//! A shard in which it cannot commit is checked locally. If that holds for `meta`, it also scrapes and evaluates rules.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -8,37 +8,38 @@ use std::{
     time::Duration,
 };
 
-use alerts::{DispatchConfig, Level};
+use alerts::{DispatchConfig, Dispatcher, Fingerprint, Level};
 use futures_util::future::join_all;
-use model::{NodeId, Resource, ResourceId, ShardId};
+use model::{NodeId, Resource, ResourceId, ShardId, WallTime};
 use raft::PeerCall;
 use tokio::{sync::watch, task::block_in_place};
 use tracing::warn;
 
 use super::{
     notifier::Notifier,
-    quorum::{Quorum, is_reached},
+    pipeline::Pipeline,
+    quorum::{Quorum, accepts_writes, has_full_disk, is_reached},
 };
 use crate::{
     Pager, Shared,
-    health::unconfirmed::{CheckResult, Coverage, Findings, Situation},
+    health::unconfirmed::{CheckResult, Coverage, Findings, Obstacle, Situation},
 };
 
 static FINDINGS: PeerCall<Vec<ResourceId>, Findings> = PeerCall::json("pager-findings");
 const FINDINGS_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Pager {
-    /// Returns the shards whose checks this node must run itself, because it has lost their quorum.
+    /// Returns the shards whose checks this node must run itself, because it cannot commit in them.
     #[must_use]
     pub fn shards_without_quorum(&self) -> watch::Receiver<BTreeSet<ShardId>> {
         self.0.without_quorum.subscribe()
     }
 
-    /// Reports the result of such a check, or `None` if it was missed. It is used only for unconfirmed alerts.
-    pub fn observe_without_quorum(&self, row: &Arc<Resource>, result: Option<CheckResult>) {
-        let shards = &self.0.shards;
-        let time = model::ShardTime(shards.clock().boot_millis());
-        self.0.unconfirmed.lock().observe(row, result, alerts::Now { time, wall: shards.now() });
+    /// Reports the result of such a check once the local copy has it, or `None` if it was missed.
+    pub fn observe_without_quorum(&self, checked: &Resource, result: Option<CheckResult>) {
+        if let Some(row) = self.0.shards.copied_resource(checked.id()) {
+            self.0.unconfirmed.lock().observe(&row, result);
+        }
     }
 }
 
@@ -62,6 +63,10 @@ pub(super) struct Survivor {
     meta: Quorum,
     shards: BTreeMap<ShardId, Quorum>,
     peers: Vec<(NodeId, Findings)>,
+    pipeline: Option<Pipeline>,
+    /// The reason and the start of the latest period without commits.
+    obstacle: Obstacle,
+    since: Option<WallTime>,
 }
 
 impl Survivor {
@@ -76,6 +81,9 @@ impl Survivor {
             meta: Quorum::default(),
             shards: BTreeMap::new(),
             peers: Vec::new(),
+            pipeline: None,
+            obstacle: Obstacle::NoQuorum,
+            since: None,
         }
     }
 
@@ -83,18 +91,26 @@ impl Survivor {
         !self.is_stable() || self.notifier.is_active()
     }
 
+    fn quorums(&self) -> impl Iterator<Item = &Quorum> {
+        self.shards.values().chain([&self.meta])
+    }
+
     fn is_stable(&self) -> bool {
-        self.meta.is_stable() && self.shards.values().all(Quorum::is_stable)
+        self.quorums().all(Quorum::is_stable)
     }
 
     /// Runs one pass.
     pub(super) async fn step(&mut self) {
-        if self.shared.settings().without_quorum && !self.shared.shards.peers().is_empty() {
+        let shards = &self.shared.shards;
+        let may_fail =
+            !shards.peers().is_empty() || has_full_disk(shards) || shards.is_disk_stalled();
+        if self.shared.settings().without_quorum && (may_fail || !self.is_stable()) {
             self.poll().await;
         } else {
             self.meta = Quorum::default();
             self.shards.clear();
         }
+        block_in_place(|| self.run_pipeline());
         self.assign_checks();
         if !self.is_active() {
             self.shared.unconfirmed.lock().reset();
@@ -106,26 +122,60 @@ impl Survivor {
 
     async fn poll(&mut self) {
         let shards = &self.shared.shards;
-        let now = self.notifier.now().time;
-        let (has_meta, has_shards, peers) = tokio::join!(
+        let now = self.notifier.now();
+        let (has_meta, has_shards, accepts_writes, peers) = tokio::join!(
             is_reached(shards, None),
             join_all(shards.shard_ids().map(|shard| is_reached(shards, Some(shard)))),
-            findings_of_peers(&self.shared),
+            accepts_writes(&self.shared),
+            findings_of_peers(&self.shared, self.pipeline.is_some()),
         );
-        self.meta.record(has_meta, now);
+        self.meta.record(has_meta && accepts_writes, now.time);
         for (shard, is_reached) in shards.shard_ids().zip(has_shards) {
-            self.shards.entry(shard).or_default().record(is_reached, now);
+            let is_blocked = has_full_disk(shards) && shards.role(shard).borrow().is_leader();
+            let can_commit = is_reached && accepts_writes && !is_blocked;
+            self.shards.entry(shard).or_default().record(can_commit, now.time);
         }
         self.peers = peers;
+        let start = self.quorums().filter_map(Quorum::failing_since).min();
+        self.since = start.map(|start| self.since.unwrap_or(now.wall.minus(now.time.since(start))));
+        if self.quorums().any(Quorum::is_lost) {
+            let is_full = has_meta && has_full_disk(shards);
+            self.obstacle = if is_full { Obstacle::FullDisk } else { Obstacle::NoQuorum };
+        }
     }
 
-    fn coverage(&self, shard: ShardId) -> Coverage {
-        let Some(quorum) = self.shards.get(&shard) else { return Coverage::Cluster };
-        // If the leader of `meta` has the shard, only this node's replica is behind.
-        let is_led = self.peers.iter().any(|(_, peer)| peer.led_shards.contains(&shard));
-        if self.meta.is_stable() && quorum.is_stable() {
+    fn run_pipeline(&mut self) {
+        let Shared { shards, history, .. } = &*self.shared;
+        history.scrape_locally(self.meta.needs_watching());
+        if self.quorums().any(Quorum::needs_watching) {
+            let passes_on_peer = |id: &ResourceId| {
+                self.peers.iter().any(|(_, peer)| peer.refutes(id, Level::CRITICAL))
+            };
+            shards.update_local_copy(&passes_on_peer);
+            let pipeline = self.pipeline.get_or_insert_with(|| Pipeline::start(&self.shared));
+            pipeline.step(self.meta.needs_watching());
+        } else if self.is_stable() {
+            shards.discard_local_copy();
+            if self.pipeline.take().is_some() {
+                self.shared.unconfirmed.lock().reset();
+            }
+        }
+    }
+
+    /// Takes `None` for the rules, which need only `meta`.
+    fn coverage(&self, shard: Option<ShardId>) -> Coverage {
+        let mut quorums =
+            shard.and_then(|shard| self.shards.get(&shard)).into_iter().chain([&self.meta]);
+        // If a peer can commit, only this node's replica is behind.
+        let can_commit = |peer: &Findings| match shard {
+            Some(shard) => peer.led_shards.contains(&shard),
+            None => !peer.led_shards.is_empty(),
+        };
+        if quorums.clone().all(Quorum::is_stable) {
             Coverage::Cluster
-        } else if (self.meta.is_lost() || quorum.is_lost()) && !is_led {
+        } else if quorums.any(Quorum::is_lost)
+            && !self.peers.iter().any(|(_, peer)| can_commit(peer))
+        {
             Coverage::Survivors
         } else {
             Coverage::Undecided
@@ -141,10 +191,10 @@ impl Survivor {
                 .map(|(shard, _)| *shard)
                 .collect()
         };
-        let lost = select(Quorum::is_lost);
-        let leads = shards.leads_meta() && self.meta.is_stable() && !self.shared.is_stalled();
+        let lost = select(Quorum::needs_watching);
         let mut unconfirmed = self.shared.unconfirmed.lock();
-        unconfirmed.led_shards = if leads { select(Quorum::is_stable) } else { BTreeSet::new() };
+        unconfirmed.led_shards =
+            if self.meta.is_stable() { select(Quorum::is_stable) } else { BTreeSet::new() };
         unconfirmed.retain_checks(|id| {
             lost.contains(&shards.shard_of(id)) && shards.local_resource(id).is_some()
         });
@@ -157,27 +207,28 @@ impl Survivor {
         }
     }
 
-    /// Returns the level of each outage that the cluster has already sent.
-    async fn notified(&self) -> Option<BTreeMap<String, Level>> {
-        if !self.meta.is_lost() && !self.shards.values().any(Quorum::is_lost) {
+    /// Returns the level of each alert that the cluster has already sent.
+    async fn notified(&self) -> Option<BTreeMap<Fingerprint, Level>> {
+        if self.pipeline.is_none() {
             return Some(BTreeMap::new());
         }
         let (stored, _) = Pager(Arc::clone(&self.shared)).local_state().await.ok()?;
-        let outages = stored.notified_alerts().filter(|alert| alert.is_outage());
-        Some(outages.map(|alert| (alert.label("resource_id").to_owned(), alert.level)).collect())
+        Some(stored.notified_alerts().map(|alert| (alert.identity(), alert.level)).collect())
     }
 
-    fn raise(&self, notified: &BTreeMap<String, Level>) {
+    fn raise(&self, notified: &BTreeMap<Fingerprint, Level>) {
         let shards = &self.shared.shards;
+        let (running, empty) =
+            (self.pipeline.as_ref().map(Pipeline::dispatcher), Dispatcher::default());
         let situation = Situation {
             node: shards.node_id(),
             node_name: &self.shared.node_name(),
             settings: &self.shared.settings(),
-            is_stable: self.is_stable(),
-            coverage: &|id| self.coverage(shards.shard_of(id)),
-            unhealthy: shards.shard_ids().flat_map(|shard| shards.local_unhealthy(shard)).collect(),
-            lookup: &|id| shards.local_resource(id),
-            windows: &shards.local_maintenance(),
+            obstacle: self.obstacle,
+            since: self.since.filter(|_| !self.is_stable()),
+            coverage: &|id| self.coverage(id.map(|id| shards.shard_of(id))),
+            lookup: &|id| shards.copied_resource(id),
+            pipeline: running.as_deref().unwrap_or(&empty),
             notified,
             peers: &self.peers,
             now: self.notifier.now(),
@@ -187,11 +238,11 @@ impl Survivor {
     }
 }
 
-async fn findings_of_peers(shared: &Shared) -> Vec<(NodeId, Findings)> {
-    let suspects = &shared.unconfirmed.lock().suspects();
-    if suspects.is_empty() {
+async fn findings_of_peers(shared: &Shared, is_watching: bool) -> Vec<(NodeId, Findings)> {
+    if !is_watching {
         return Vec::new();
     }
+    let suspects = &shared.unconfirmed.lock().suspects();
     let query = |(node, _)| async move {
         Some((node, FINDINGS.call(&shared.shards, node, suspects, FINDINGS_TIMEOUT).await.ok()?))
     };

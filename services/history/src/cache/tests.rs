@@ -165,7 +165,7 @@ impl World {
             lookback: 5 * MINUTE,
             scope: Scope::ALL,
         };
-        QueryContext { store: &self.store, bounds, warnings: Vec::new(), remote: None }
+        QueryContext { store: &self.store, bounds, warnings: Vec::new(), remote: None, local: None }
     }
 }
 

@@ -32,6 +32,11 @@ struct Statistics {
 
 impl Queryable for QueryContext<'_> {
     fn evaluate(&self, query: &Query, steps: Steps, limits: &QueryLimits) -> Result<QueryResult> {
+        if let Some(view) = &self.local {
+            let select: Select<'_> =
+                &|matchers, range, each| view.select(self.store, (matchers, range), limits, each);
+            return promql::evaluate_with(self.store, Some(select), query, steps, limits);
+        }
         if let Some(remote) = &self.remote
             && let Some(result) = remote.evaluate(query, steps, limits)?
         {
@@ -219,7 +224,7 @@ fn merge_equal(all: &mut Vec<Series>) {
     }
 }
 
-pub(super) fn merge(samples: &mut Samples, more: Samples) {
+pub(crate) fn merge(samples: &mut Samples, more: Samples) {
     samples.times.extend(more.times);
     samples.values.extend(more.values);
     samples.histograms.extend(more.histograms);

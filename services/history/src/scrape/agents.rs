@@ -42,12 +42,18 @@ type Explain = Box<dyn Fn(&str) -> Option<String> + Send + Sync>;
 pub(super) struct Registry {
     by_agent: Mutex<HashMap<String, watch::Sender<Targets>>>,
     pub(super) explain: OnceLock<Explain>,
+    pub(super) fetch: OnceLock<super::local::FetchThroughAgent>,
     started: Instant,
 }
 
 impl Default for Registry {
     fn default() -> Self {
-        Self { by_agent: Mutex::default(), explain: OnceLock::new(), started: Instant::now() }
+        Self {
+            by_agent: Mutex::default(),
+            explain: OnceLock::new(),
+            fetch: OnceLock::new(),
+            started: Instant::now(),
+        }
     }
 }
 

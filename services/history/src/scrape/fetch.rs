@@ -6,6 +6,7 @@ use std::{
 };
 
 use endpoint::scrape::{Fetched, Page};
+use tokio::sync::OwnedSemaphorePermit;
 use wire::DecodeError;
 
 use super::{
@@ -16,7 +17,7 @@ use super::{
     store,
 };
 use crate::{
-    Shared, WriteError,
+    Shared, Unavailable, WriteError,
     failover::{Failure, Route},
 };
 
@@ -94,25 +95,14 @@ pub(super) async fn scrape(
     state.record(time, seconds, error, is_missed);
 }
 
-/// Parses, relabels and stores a scrape, wherever its page was fetched.
-pub(super) async fn ingest(
+/// Parses and relabels a page. Also returns the permit that covers its memory.
+pub(super) async fn read(
     shared: &Arc<Shared>,
     ScrapeRequest { target, plan }: ScrapeRequest,
-    Attempt { time, seconds, fetched, arrival }: Attempt,
+    Attempt { time, seconds, fetched, .. }: Attempt,
     cache: &mut Cache,
-) -> Result<Stored, WriteError> {
-    let is_external = shared.external_since().is_some();
-    if is_external {
-        cache.keyframes.clear();
-        cache.renewal = Default::default();
-    }
-    cache.expire_keyframes(shared.shards.applied_indexes()[0]);
-    let is_first = cache.series.is_empty();
-    let scope = plan.job.scope.clone();
-    // An upload is retried as a whole, and waiting for other scrapes would hold up the agent's next one.
-    let spare_time =
-        if arrival == Arrival::Direct { plan.interval.as_duration() } else { Duration::ZERO };
-    let (mut scraped, mut permit) = match fetched {
+) -> Result<(Scraped, Option<OwnedSemaphorePermit>), Unavailable> {
+    Ok(match fetched {
         Ok(Fetched { mut page, mut permit, .. }) => {
             if permit.is_none() {
                 permit = Arc::clone(&shared.targets.body_reads).acquire_owned().await.ok();
@@ -128,11 +118,33 @@ pub(super) async fn ingest(
                 if is_short { None } else { shared.threads.decoders.acquire().await.ok() };
             (cache.run(shared, is_short, read).await?, permit)
         }
-        Err(failure) if cache.skips(&failure) => {
-            return Ok(Stored { failure: Some(failure.to_string()), rejection: None });
-        }
         Err(failure) => (Scraped::failed((&target, &plan), &failure, (time, seconds), cache), None),
-    };
+    })
+}
+
+/// Parses, relabels and stores a scrape, wherever its page was fetched.
+pub(super) async fn ingest(
+    shared: &Arc<Shared>,
+    request: ScrapeRequest,
+    attempt: Attempt,
+    cache: &mut Cache,
+) -> Result<Stored, WriteError> {
+    let (plan, arrival) = (&request.plan, attempt.arrival);
+    let is_external = shared.external_since().is_some();
+    if is_external {
+        cache.keyframes.clear();
+        cache.renewal = Default::default();
+    }
+    cache.expire_keyframes(shared.shards.applied_indexes()[0]);
+    let is_first = cache.series.is_empty();
+    let scope = plan.job.scope.clone();
+    // An upload is retried as a whole, and waiting for other scrapes would hold up the agent's next one.
+    let spare_time =
+        if arrival == Arrival::Direct { plan.interval.as_duration() } else { Duration::ZERO };
+    if let Some(failure) = attempt.fetched.as_ref().err().filter(|failure| cache.skips(failure)) {
+        return Ok(Stored { failure: Some(failure.to_string()), rejection: None });
+    }
+    let (mut scraped, mut permit) = read(shared, request, attempt, cache).await?;
     drop(permit.take_if(|_| store::is_small(cache, &scraped)));
     let failure = scraped.failure.take().or(scraped.is_outdated.then(|| OUTDATED.to_owned()));
     let stored = async {

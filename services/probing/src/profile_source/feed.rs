@@ -14,7 +14,6 @@ use kit::source::{FeedState, Listener};
 use model::{Millis, Resource, ResourceId, WallTime};
 use parking_lot::Mutex;
 use profiles::{Evaluator, Inputs, Plan, Report, Round, ScrapeTarget};
-use promql::QueryLimits;
 use tokio::{
     sync::Notify,
     time::{Instant, timeout},
@@ -26,7 +25,7 @@ use super::Profiles;
 /// The default of OpenTelemetry's SDKs, and of Prometheus's scrapes.
 const PUSH_INTERVAL: Millis = Millis::from_secs(60);
 /// Less than `FEED_TIMEOUT`, after which a feed that has not synced fails without a reason.
-const ROUND_TIMEOUT: Duration = Duration::from_secs(45);
+pub(super) const ROUND_TIMEOUT: Duration = Duration::from_secs(45);
 /// Outlasts an election, or a restart of the external store.
 const TOLERATED_OUTAGE: Duration = Duration::from_secs(30);
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
@@ -163,7 +162,8 @@ async fn evaluate(node: &Profiles, evaluator: &Arc<Mutex<Evaluator>>) -> Result<
         alerts::rules::with_stack(|| {
             // Instant queries read too little of each series to gain from more threads.
             series::decode_on_this_thread();
-            round(&own, &mut evaluator.lock(), bounds, at)
+            let store = own.history.context(bounds.clone()).map_err(|reason| reason.0)?;
+            round(&own, &mut evaluator.lock(), &store, at)
         })
     };
     let round = node.history.query_for_rules(&scope, ROUND_TIMEOUT, run).await;
@@ -179,14 +179,13 @@ async fn complete_until(Profiles { history, .. }: &Profiles) -> Result<WallTime,
     Ok(complete_until.min(history.now()))
 }
 
-fn round(
+pub(super) fn round(
     node: &Profiles,
     evaluator: &mut Evaluator,
-    bounds: &QueryLimits,
+    store: &QueryContext<'_>,
     at: WallTime,
 ) -> Result<Round, String> {
     let Profiles { shards, history, .. } = node;
-    let store = history.context(bounds.clone()).map_err(|reason| reason.0)?;
     let discovered = history.discovered_jobs();
     let targets = history.targets().into_iter().map(|target| ScrapeTarget {
         job: target.job,
@@ -196,8 +195,8 @@ fn round(
         check: target.check,
     });
     let round = evaluator.evaluate(&Inputs {
-        store: &store,
-        bounds,
+        store,
+        bounds: &store.bounds,
         at,
         targets: &targets.collect::<Vec<_>>(),
         push_interval: PUSH_INTERVAL,

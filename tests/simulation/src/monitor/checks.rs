@@ -61,6 +61,18 @@ pub(super) fn spec(id: Id, target: &Target) -> ResourceSpec {
     }
 }
 
+/// Checks a resource outside its schedule. Returns `None` if no node can.
+pub(super) fn run_extra(
+    id: &ResourceId,
+    world: &World,
+    now: WallTime,
+) -> Option<(Outcome, Metrics)> {
+    match Checks::default().run(world_id(id.as_str()), world, now) {
+        ReportBody::Result { outcome, metrics, .. } => Some((outcome, metrics)),
+        _ => None,
+    }
+}
+
 impl Checks {
     pub(super) fn run(&mut self, id: Id, world: &World, observed_at: WallTime) -> ReportBody {
         let target = &world.targets[&id];

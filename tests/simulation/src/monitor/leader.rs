@@ -8,7 +8,7 @@ use alerts::{
 use model::{Millis, ResourceId, ShardId, Term};
 use pager::steps::{self, HealthPass};
 
-use super::{Shard, receivers::Receivers};
+use super::{Shard, checks, receivers::Receivers};
 use crate::world::{Loss, Message, Routes, Seconds, World};
 
 /// A pager accepts one message in this time, so one pass sends in several rounds.
@@ -102,6 +102,15 @@ impl Leader {
         let mut now = shard.now();
         let settings = &self.receivers.settings;
         self.health.run(&mut self.dispatcher, shard, &[ShardId(0)].into(), settings, now);
+        let parents = self.health.start_parent_checks(now.wall);
+        for parent in &parents {
+            let result = checks::run_extra(parent.id(), world, now.wall);
+            self.health.record_parent_check(parent, result.as_ref());
+        }
+        // The real leader's next pass follows within a second, not a tick later.
+        if !parents.is_empty() {
+            self.health.run(&mut self.dispatcher, shard, &[ShardId(0)].into(), settings, now);
+        }
         let mut arrived = Vec::new();
         for _ in 0..MAX_ROUNDS {
             self.last_round = now;

@@ -29,7 +29,8 @@ function BrokenLinks() {
   ));
 }
 
-function Nodes({ members: { nodes, node_id: own, meta, shards, moves } }: { members: Members }) {
+function Nodes({ members }: { members: Members }) {
+  const { nodes, node_id: own, meta, shards, moves, fault_tolerance: tolerance } = members;
   const node = (id: number | null) => nodes.find((one) => one.node_id === id);
   const group = (name: string, { leader, voters }: Group, more = "") => {
     const reachable = voters.filter((id) => node(id)?.error === null).length;
@@ -76,6 +77,7 @@ function Nodes({ members: { nodes, node_id: own, meta, shards, moves } }: { memb
             { name: "Version", cell: ({ version }) => version },
           ]}
         />
+        {tolerance && <Hint>{tolerance.summary}</Hint>}
       </Card>
       <Card title="Shards">
         <ul className="node-grid">

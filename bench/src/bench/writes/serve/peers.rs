@@ -105,7 +105,7 @@ impl Network {
         Dialer::start(&self.links, &self.credentials, &address_book, local_node, Vec::new());
         tokio::spawn(sync_address_book(address_book, shards.clone()));
         tokio::spawn(describe(shards.clone(), self.facts));
-        shards.reconcile(Policy { everywhere: true, ..Policy::default() });
+        shards.reconcile(|| Policy { everywhere: true, ..Policy::default() });
     }
 }
 
@@ -137,6 +137,7 @@ fn host(shards: &Shards, name: &str) -> Host {
         }),
         admit: Arc::new(|_, _, _| Ok(PeerMembership::Member)),
         ban_reason: Arc::new(|_| None),
+        is_removed: Arc::new(|_| false),
         on_reachable: Arc::new(move |node| reaching.on_reconnect(node)),
         join: Arc::new(move |request, displayed| {
             let shards = joining.clone();

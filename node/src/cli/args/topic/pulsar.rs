@@ -68,9 +68,15 @@ pub(super) fn reader(args: &TopicArgs) -> Result<Box<dyn Reader>, CliError> {
 
 fn target(args: &TopicArgs) -> PulsarTarget {
     let TopicArgs { topic, ca_file, cert_file, key_file, pulsar: own, .. } = args.clone();
+    // `--ca-file` and `--token-file` are also common options, whose variables are meant for the node.
+    let has_tls = own.pulsar.as_ref().is_some_and(|url| url.starts_with("pulsar+ssl:"))
+        || own.admin_url.as_ref().is_some_and(|url| url.starts_with("https:"));
+    let ca_file = ca_file.filter(|file| has_tls || !is_named_by("BELLWETHER_CA_FILE", file));
+    let token_file =
+        own.token_file.clone().filter(|file| !is_named_by("BELLWETHER_TOKEN_FILE", file));
     let issued = || own.oauth2.settings().map(PulsarAuth::OAuth2);
     PulsarTarget {
-        auth: own.token_file.map(PulsarAuth::TokenFile).or_else(issued).unwrap_or_default(),
+        auth: token_file.map(PulsarAuth::TokenFile).or_else(issued).unwrap_or_default(),
         url: own.pulsar.unwrap_or_default(),
         listener_name: own.listener_name,
         admin_url: own.admin_url,
@@ -80,6 +86,10 @@ fn target(args: &TopicArgs) -> PulsarTarget {
         batching: false,
         subscription_prefix: String::new(),
     }
+}
+
+fn is_named_by(variable: &str, file: &std::path::Path) -> bool {
+    std::env::var_os(variable).is_some_and(|value| value == file.as_os_str())
 }
 
 struct PulsarReader(TopicReader);

@@ -105,4 +105,8 @@ resources:
     fn has_same_destinations(&self, previous: &Self) -> bool {
         self.request.has_same_destinations(&previous.request)
     }
+
+    fn is_repeatable(&self) -> bool {
+        true
+    }
 }

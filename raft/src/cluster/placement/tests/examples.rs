@@ -129,15 +129,6 @@ fn a_leader_stays_a_voter_until_another_can_take_over() {
 }
 
 #[test]
-fn a_node_whose_disk_is_full_leads_only_where_all_others_are_full() {
-    let mut view = nodes(&["", "", ""]).group(&[2, 1, 3], &[]).group(&[1, 2, 3], &[]);
-    view.groups.get_mut(&1).unwrap().full = ids(&[1, 2]);
-    assert_eq!(view.plan(), "shard 0: transfer to 3: the disk of node 1 (n1) is full");
-    view.groups.get_mut(&1).unwrap().full = ids(&[1, 2, 3]);
-    assert_eq!(view.plan(), "nothing to move");
-}
-
-#[test]
 fn an_unneeded_learner_is_dropped() {
     let view = nodes(&["", "", "", ""]).group(&[1, 2, 3], &[4]).group(&[2, 1, 3], &[4]);
     assert_eq!(view.plan(), "shard 0: drop learner 4: it is not needed");

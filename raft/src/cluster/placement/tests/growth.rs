@@ -1,6 +1,7 @@
 //! Tests of growing from one node to three and more.
 
 use super::builder::nodes;
+use crate::cluster::placement::{Policy, plan};
 
 #[test]
 fn a_single_node_holds_all_groups() {
@@ -41,6 +42,22 @@ fn meta_grows_to_five_and_shards_do_not() {
     assert_eq!(view.plan(), "meta: set voters 1, 2, 3, 4, 5: grows from 3 to 5 voters");
     let view = nodes(&["", "", "", ""]).group(&[1, 2, 3], &[4]);
     assert_eq!(view.plan(), "nothing to move");
+}
+
+#[test]
+fn shards_follow_the_number_of_voters_once_there_are_enough_nodes() {
+    let five_voters = Policy { replicas: 5, everywhere: true, ..Policy::default() };
+    let view = nodes(&["", "", "", ""]).group(&[1, 2, 3], &[4]).group(&[2, 3, 4], &[1]);
+    assert_eq!(plan(&view, &five_voters).to_string(), "nothing to move");
+    let five = || nodes(&["eu", "eu", "us", "us", "ap"]).group(&[3, 1, 2, 4, 5], &[]);
+    assert_eq!(
+        plan(&five().group(&[1, 3, 5], &[2, 4]), &five_voters).to_string(),
+        "shard 0: set voters 1, 2, 3, 4, 5: grows from 3 to 5 voters"
+    );
+    assert_eq!(
+        five().group(&[1, 2, 3, 4, 5], &[]).plan(),
+        "shard 0: set voters 1, 3, 5: shrinks from 5 to 3 voters"
+    );
 }
 
 #[test]

@@ -4,7 +4,7 @@ use model::WallTime;
 
 use super::*;
 use crate::{
-    cluster::survey::NodeReport,
+    cluster::{fitness::Strain, survey::NodeReport},
     command::{NodeDescription, NodeRun},
 };
 
@@ -35,6 +35,7 @@ impl World {
             rules: 4,
             started: WallTime(1),
             ready: true,
+            strain: Strain::default(),
         };
         let mut reports: BTreeMap<_, _> = all.map(|id| (id, report(id))).into();
         let matched = all.map(|id| (id, 5_000)).into();

@@ -143,3 +143,13 @@ fn resources_beyond_the_limit_share_one_copy() {
     lose(&mut sim, "b", "bank");
     assert_eq!(to_owners(&mut sim, 100), ["bank +a:unknown"]);
 }
+
+#[test]
+fn a_resource_that_had_no_results_while_nothing_could_be_stored_gets_a_minute_for_one() {
+    let mut sim = teams();
+    lose(&mut sim, "web", "shop");
+    sim.now = sim.now.after(Millis::from_secs(120));
+    sim.recovered_at = Some(sim.now.time);
+    assert_eq!(sim.lines(55), NONE);
+    assert_eq!(to_owners(&mut sim, 100), ["shop +web:unknown"]);
+}

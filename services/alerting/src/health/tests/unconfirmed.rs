@@ -1,18 +1,22 @@
 //! Survivors without a quorum, from check results to notifications.
 
-use alerts::{Level, UNCONFIRMED_BY};
-use model::{NodeId, maintenance::Maintenance, selector::Selector};
-use raft::MaintenanceView;
+use alerts::{DesiredAlert, UNCONFIRMED_BY};
+use model::NodeId;
 
 use super::*;
-use crate::health::unconfirmed::{CheckResult, Coverage, Situation, Unconfirmed};
+use crate::health::unconfirmed::{CheckResult, Coverage, Obstacle, Situation, Unconfirmed};
 
-/// Survivors that reach each other. Their replicas have the resources `0` to `9`.
+/// Survivors that reach each other. Their local copies have the resources `0` to `9`.
 struct Minority {
-    nodes: Vec<(Simulation, Unconfirmed)>,
+    nodes: Vec<Survivor>,
     coverage: Coverage,
-    notified: BTreeMap<String, Level>,
-    windows: Vec<MaintenanceView>,
+    notified: BTreeMap<alerts::Fingerprint, alerts::Level>,
+}
+
+struct Survivor {
+    pipeline: Simulation,
+    unconfirmed: Unconfirmed,
+    sender: Dispatcher,
 }
 
 impl Minority {
@@ -20,10 +24,9 @@ impl Minority {
         let node = |_| {
             let config =
                 json!({"route": {"group_by": ["..."]}, "receivers": [pagerduty("ops", "k")]});
-            let mut node = Simulation::new(config);
-            node.settings.dispatch = node.settings.dispatch.for_unconfirmed();
+            let mut pipeline = Simulation::new(config);
             for name in 0..10 {
-                node.edit(&name.to_string(), |row| {
+                pipeline.edit(&name.to_string(), |row| {
                     let spec = Arc::make_mut(&mut row.spec);
                     spec.check = CheckSpec::new("http", &json!({}), RunsOn::Anywhere);
                     spec.interval = Millis(1_000);
@@ -31,15 +34,18 @@ impl Minority {
                     spec.policy.successes = 20;
                 });
                 let passed = Input::Observed(model::Outcome::passed(), Metrics::default());
-                node.input(&name.to_string(), &passed);
+                pipeline.input(&name.to_string(), &passed);
             }
-            (node, Unconfirmed::default())
+            Survivor {
+                pipeline,
+                unconfirmed: Unconfirmed::default(),
+                sender: Dispatcher::default(),
+            }
         };
         Self {
             nodes: (0..count).map(node).collect(),
             coverage: Coverage::Survivors,
             notified: BTreeMap::new(),
-            windows: Vec::new(),
         }
     }
 
@@ -51,45 +57,65 @@ impl Minority {
     }
 
     fn step(&mut self, index: usize, results: &str) -> Vec<String> {
-        let suspects = self.nodes[index].1.suspects();
+        let suspects = self.nodes[index].unconfirmed.suspects();
         let others = self.nodes.iter().enumerate().filter(|(other, _)| *other != index);
-        let peers: Vec<_> =
-            others.map(|(id, (_, peer))| (NodeId(id as u64), peer.findings(&suspects))).collect();
-        let (node, unconfirmed) = &mut self.nodes[index];
-        node.now = node.now.after(Millis(1_000));
-        for (row, letter) in node.rows.values().zip(results.chars()) {
-            let outcome = if letter == '.' {
-                model::Outcome::passed()
-            } else {
-                model::Outcome::critical("down")
+        let peers: Vec<_> = others
+            .map(|(id, peer)| (NodeId(id as u64), peer.unconfirmed.findings(&suspects)))
+            .collect();
+        let Survivor { pipeline, unconfirmed, sender } = &mut self.nodes[index];
+        for (number, letter) in results.chars().enumerate() {
+            let name = number.to_string();
+            let outcome = match letter {
+                '.' => Some(model::Outcome::passed()),
+                'm' => None,
+                _ => Some(model::Outcome::critical("down")),
             };
+            if let Some(outcome) = &outcome {
+                pipeline.input(&name, &Input::Observed(outcome.clone(), Metrics::default()));
+            }
             let result =
-                CheckResult { outcome, metrics: Metrics::default(), is_unreachable: letter == 'u' };
-            unconfirmed.observe(row, (letter != 'm').then_some(result), node.now);
+                outcome.map(|outcome| CheckResult { outcome, is_unreachable: letter == 'u' });
+            unconfirmed.observe(&pipeline.rows[&id(&name)], result);
         }
-        let unhealthy = node.rows.values().filter(|row| row.status() != HealthStatus::Healthy);
+        pipeline.run(1);
+        let now = pipeline.now;
         let situation = Situation {
             node: NodeId(index as u64),
             node_name: &format!("n{index}"),
-            settings: &node.settings,
-            is_stable: self.coverage == Coverage::Cluster,
+            settings: &pipeline.settings,
+            obstacle: Obstacle::NoQuorum,
+            since: (self.coverage != Coverage::Cluster).then_some(WallTime(0)),
             coverage: &|_| self.coverage,
-            unhealthy: unhealthy.cloned().collect(),
-            lookup: &|id| node.rows.get(id).cloned(),
-            windows: &self.windows,
+            lookup: &|id| pipeline.rows.get(id).cloned(),
+            pipeline: &pipeline.dispatcher,
             notified: &self.notified,
             peers: &peers,
-            now: node.now,
+            now,
         };
-        unconfirmed.raise(&mut node.dispatcher, &situation);
-        node.dispatcher.advance(&node.settings.dispatch, node.now);
-        let due = node.dispatcher.due_notifications(&node.settings.dispatch, node.now);
+        unconfirmed.raise(sender, &situation);
+        let config = pipeline.settings.dispatch.for_unconfirmed();
+        sender.advance(&config, now);
+        let due = sender.due_notifications(&config, now);
         for one in &due {
-            node.dispatcher
-                .record_outcome(&one.receipt.clone().with_outcome(Outcome::Sent), node.now);
+            sender.record_outcome(&one.receipt.clone().with_outcome(Outcome::Sent), now);
         }
-        node.save();
         due.iter().map(describe).collect()
+    }
+
+    /// Makes the cluster's record say that it has paged what fires in the first node's pipeline.
+    fn mark_as_paged_by_cluster(&mut self) {
+        let pipeline = &mut self.nodes[0].pipeline;
+        pipeline.run(60);
+        let notified = pipeline.dispatcher.notified_alerts();
+        self.notified = notified.map(|alert| (alert.identity(), alert.level)).collect();
+    }
+
+    fn set_rule(&mut self, is_firing: bool) {
+        for Survivor { pipeline, .. } in &mut self.nodes {
+            let labels = alerts::labels([(alerts::NAME, "LongQueue")]);
+            let alert = is_firing.then(|| DesiredAlert { labels, ..DesiredAlert::default() });
+            pipeline.dispatcher.raise("rule/queue", Vec::from_iter(alert), Millis(0), pipeline.now);
+        }
     }
 }
 
@@ -98,7 +124,8 @@ fn describe(notification: &Notification) -> String {
     let mut words = vec![notification.group_labels[UNCONFIRMED_BY].clone()];
     for (_, alert) in &notification.alerts {
         assert!(alert.summary().starts_with("[unconfirmed"), "{}", alert.summary());
-        let name = alert.label("resource_id").strip_prefix("host:").unwrap_or("most");
+        let other = if alert.label(alerts::NAME) == "LongQueue" { "rule" } else { "most" };
+        let name = alert.label("resource_id").strip_prefix("host:").unwrap_or(other);
         words.push(format!("{}{name}", if alert.is_firing() { '+' } else { '-' }));
     }
     words.join(" ")
@@ -137,14 +164,14 @@ fn an_isolated_node_does_not_page_the_team_of_a_dependent() {
         [("uu........", &["n0 +0", "n0 +1"][..]), ("uuuuuuuuuu", &["n0 +most"])]
     {
         let mut minority = Minority::new(1);
-        let node = &mut minority.nodes[0].0;
+        let node = &mut minority.nodes[0].pipeline;
         node.settings = settings(json!({
             "route": {"routes": [{"matchers": ["team=shop"], "receiver": "shop"}]},
             "receivers": [pagerduty("ops", "k"), pagerduty("shop", "l")],
         }));
-        node.settings.dispatch = node.settings.dispatch.for_unconfirmed();
         node.label("1", "team", "shop");
         node.edit("1", |row| Arc::make_mut(&mut row.spec).depends_on = vec![id("0")]);
+        node.suppress("1", "0");
         assert_eq!(minority.run(&[results]), expected);
     }
 }
@@ -161,36 +188,57 @@ fn checks_that_an_overloaded_node_misses_stay_part_of_the_mass_failure() {
 #[test]
 fn a_stored_failure_is_new_unless_the_cluster_has_sent_it() {
     let mut minority = Minority::new(1);
-    minority.notified.insert(id("0").to_string(), Level::CRITICAL);
-    minority.nodes[0].0.set("9", HealthStatus::Critical);
-    assert_eq!(minority.run(&["e"]), ["n0 +9"]);
+    minority.nodes[0].pipeline.set("0", HealthStatus::Critical);
+    minority.mark_as_paged_by_cluster();
+    minority.nodes[0].pipeline.set("9", HealthStatus::Critical);
+    assert_eq!(minority.run(&[""]), ["n0 +9"]);
     assert_eq!(minority.run(&["."]), [""; 0]);
     assert_eq!(minority.run(&["e"]), ["n0 +0"]);
 }
 
 #[test]
-fn silences_dependencies_and_maintenance_apply() {
+fn one_survivor_pages_for_a_rule_unless_the_cluster_has() {
+    let mut minority = Minority::new(2);
+    minority.set_rule(true);
+    assert_eq!(minority.run(&["", ""]), ["n0 +rule"]);
+    minority.set_rule(false);
+    assert_eq!(minority.run(&["", ""]), ["n0 -rule"]);
+
     let mut minority = Minority::new(1);
-    let node = &mut minority.nodes[0].0;
+    minority.set_rule(true);
+    minority.mark_as_paged_by_cluster();
+    assert_eq!(minority.run(&[""]), [""; 0]);
+}
+
+#[test]
+fn a_node_that_has_reconnected_sends_nothing_new_however_far_the_page_had_come() {
+    for seconds in 0..30 {
+        let mut minority = Minority::new(1);
+        let before = (0..seconds).flat_map(|_| minority.step(0, "e.")).count();
+        minority.coverage = Coverage::Undecided;
+        assert_eq!(minority.run(&["ee"]), [""; 0], "after {seconds} s");
+        minority.coverage = Coverage::Cluster;
+        assert_eq!(minority.run(&["ee"]).len(), before, "only a page is withdrawn");
+    }
+}
+
+#[test]
+fn a_page_says_since_when_the_node_is_cut_off() {
+    let mut minority = Minority::new(1);
+    minority.run(&["e"]);
+    let (_, alert) = minority.nodes[0].sender.alerts().next().unwrap();
+    assert!(alert.summary().contains("cut off since 1970-01-01"), "{}", alert.summary());
+}
+
+#[test]
+fn what_the_pipeline_mutes_is_not_sent() {
+    let mut minority = Minority::new(1);
+    let node = &mut minority.nodes[0].pipeline;
     node.silence("0", 3_600);
-    node.edit("1", |row| Arc::make_mut(&mut row.spec).depends_on = vec![id("2")]);
+    node.suppress("1", "2");
     node.input("3", &Input::MaintenanceBegan("work".to_owned()));
-    let window = Maintenance {
-        name: "work".to_owned(),
-        selector: None,
-        resource_ids: [id("3")].into(),
-        starts_at: node.now.wall,
-        ends_at: node.now.wall.plus(Millis::from_secs(130)),
-        reason: String::new(),
-    };
-    minority.windows.push(MaintenanceView {
-        window,
-        recurrence: None,
-        within: Selector::default(),
-        version: 1,
-        missing: Vec::new(),
-    });
     assert_eq!(minority.run(&["eeee......"]), ["n0 +2"]);
+    minority.nodes[0].pipeline.input("3", &Input::MaintenanceEnded);
     assert_eq!(minority.run(&["eeee......"]), ["n0 +3"]);
 }
 
@@ -199,8 +247,10 @@ fn a_restart_neither_resolves_nor_repeats_an_alert() {
     for results in ["e.........", "uuuuuuuuuu"] {
         let mut minority = Minority::new(1);
         assert_eq!(minority.run(&[results]).len(), 1);
-        minority.nodes[0].0.fail_over();
-        minority.nodes[0].1.reset();
+        let (node, mut fresh) = (&mut minority.nodes[0], Minority::new(1).nodes.remove(0));
+        fresh.pipeline.now = node.pipeline.now;
+        node.pipeline = fresh.pipeline;
+        node.unconfirmed.reset();
         minority.coverage = Coverage::Undecided;
         assert_eq!(minority.run(&[""]), [""; 0]);
         minority.coverage = Coverage::Survivors;

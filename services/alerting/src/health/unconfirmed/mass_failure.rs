@@ -2,10 +2,10 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use alerts::{Alert, Dispatcher, Level, OwnProblem, UNCONFIRMED_BY};
+use alerts::{Alert, Dispatcher, Fingerprint, Level, OwnProblem, UNCONFIRMED_BY};
 use model::{HealthStatus, Millis, Resource, ResourceId};
 
-use super::{Finding, LocalCheck, Situation, Unconfirmed};
+use super::{Coverage, Finding, LatestCheck, Situation, Unconfirmed};
 
 const ORIGIN: &str = "mass-failure";
 /// Fewer failures are no storm, and their names are more useful than their number.
@@ -16,15 +16,18 @@ impl Unconfirmed {
     pub(super) fn raise_mass_failure(
         &mut self,
         dispatcher: &mut Dispatcher,
-        rows: &[Arc<Resource>],
+        sent: &BTreeSet<Fingerprint>,
         situation: &Situation<'_>,
     ) -> BTreeSet<ResourceId> {
-        let total = self.checks.values().filter_map(LocalCheck::level).count();
+        let total = self.checks.values().filter_map(LatestCheck::level).count();
         // After a restart, an open alert waits for results.
-        if total == 0 && !situation.is_stable {
+        if total == 0 && situation.since.is_some() {
             return BTreeSet::new();
         }
-        let members = self.mass_failure_members(rows, total, situation);
+        let failing =
+            self.checks.iter().filter(|(_, check)| check.level() == Some(Level::CRITICAL));
+        let rows: Vec<_> = failing.filter_map(|(id, _)| (situation.lookup)(id)).collect();
+        let members = self.mass_failure_members(&rows, total, situation);
         let is_firing = dispatcher.alerts_of(ORIGIN).any(Alert::is_firing);
         let own =
             Finding { level: Level::CRITICAL, is_checked: true, is_unreachable: false, is_firing };
@@ -46,9 +49,13 @@ impl Unconfirmed {
             &[("node", situation.node_name)],
             summary,
         );
+        let may_page =
+            |row: &&Resource| (situation.coverage)(Some(row.id())) == Coverage::Survivors;
+        let is_held = !members.iter().any(may_page)
+            && !dispatcher.entries_of(ORIGIN).any(|(id, _)| is_firing && sent.contains(&id));
         dispatcher.raise(
             ORIGIN,
-            Vec::from_iter(pages.then(|| situation.mark(desired))),
+            Vec::from_iter(pages.then(|| situation.mark(desired, is_held))),
             Millis(0),
             situation.now,
         );
@@ -56,10 +63,9 @@ impl Unconfirmed {
         let mut summarized: BTreeSet<_> = members.iter().map(|row| row.id().clone()).collect();
         if is_wanted {
             // Otherwise they would page the teams that the alert of their cause does not reach.
-            let dependents = rows.iter().filter(|row| {
-                row.state.suppressed_by.is_some()
-                    && self.checks.get(row.id()).is_some_and(|check| check.is_unreachable)
-            });
+            let dependents = rows
+                .iter()
+                .filter(|row| has_cause(row, situation) && self.checks[row.id()].is_unreachable);
             summarized.extend(dependents.map(|row| row.id().clone()));
         }
         // Checks recover one by one, and the last ones must not page for their outdated results.
@@ -79,10 +85,10 @@ impl Unconfirmed {
     ) -> Vec<&'a Resource> {
         let is_most = |count: usize| count >= MIN_FAILURES && count > total / 2;
         let failing = rows.iter().map(|row| &**row).filter(|row| {
-            self.checks.get(row.id()).and_then(LocalCheck::level) == Some(Level::CRITICAL)
-                && row.status() != HealthStatus::Maintenance
-                && row.state.suppressed_by.is_none()
-                && self.is_new(row.id(), Level::CRITICAL, situation)
+            row.status() != HealthStatus::Maintenance
+                && !has_cause(row, situation)
+                && (situation.coverage)(Some(row.id())) != Coverage::Cluster
+                && !self.paged_outages.contains(row.id())
                 && !situation.is_refuted(row.id(), Level::CRITICAL)
         });
         // A target that responds with an error is down regardless of this node's network, so it keeps its own alert.
@@ -96,6 +102,14 @@ impl Unconfirmed {
             Vec::new()
         }
     }
+}
+
+/// A resource names its cause only once it has reached its `failures`.
+fn has_cause(row: &Resource, situation: &Situation<'_>) -> bool {
+    let mut parents = row.spec.depends_on.iter().filter_map(situation.lookup);
+    row.state.suppressed_by.is_some()
+        || row.status() != HealthStatus::Critical
+            && parents.any(|parent| raft::cuts_off_dependents(&parent))
 }
 
 /// True if any of these resources has reached its `failures` and is not silenced.

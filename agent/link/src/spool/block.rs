@@ -3,18 +3,18 @@
 //!
 //! Invariant: damage loses only the blocks that it touches. The reader searches for the next valid block.
 
-use std::mem;
+use std::{marker::PhantomData, mem};
 
-use link::protocol::{MAX_MESSAGE_BYTES, Record};
-
-use super::BATCH_BYTES;
+use super::{BATCH_BYTES, Spooled};
+use crate::protocol::MAX_MESSAGE_BYTES;
 
 /// Ensures that every batch fits in a message.
-pub(super) const MAX_RECORD_BYTES: usize = MAX_MESSAGE_BYTES / 2;
+pub const MAX_RECORD_BYTES: usize = MAX_MESSAGE_BYTES / 2;
 const LEVEL: i32 = 3;
 
 /// Returns the blocks, and the number of records that were left out because of their size.
-pub(super) fn encode(records: &[Record]) -> (Vec<Vec<u8>>, u64) {
+#[must_use]
+pub fn encode<R: Spooled>(records: &[R]) -> (Vec<Vec<u8>>, u64) {
     let (mut blocks, mut text, mut skipped) = (Vec::new(), Vec::new(), 0);
     for record in records {
         match serde_json::to_vec(record) {
@@ -29,25 +29,30 @@ pub(super) fn encode(records: &[Record]) -> (Vec<Vec<u8>>, u64) {
     (blocks, skipped)
 }
 
-pub(super) fn seal(text: &[u8]) -> Vec<u8> {
+/// Returns the block for lines of JSON.
+#[must_use]
+pub fn seal(text: &[u8]) -> Vec<u8> {
     let frame = zstd::bulk::compress(text, LEVEL).expect("the buffer has the worst-case size");
     kit::spool::seal(&frame)
 }
 
 /// Iterates over the records of each valid block.
-pub(super) struct Blocks<'a> {
+pub struct Blocks<'a, R> {
     pub(super) rest: &'a [u8],
     pub(super) decoded_bytes: usize,
     /// A lower bound of the lost records: one per damaged range or invalid line.
     pub(super) damaged: u64,
+    records: PhantomData<R>,
 }
 
-impl<'a> Blocks<'a> {
-    pub(super) fn new(bytes: &'a [u8]) -> Self {
-        Self { rest: bytes, decoded_bytes: 0, damaged: 0 }
+impl<'a, R: Spooled> Blocks<'a, R> {
+    /// Starts at the beginning of `bytes`.
+    #[must_use]
+    pub fn new(bytes: &'a [u8]) -> Self {
+        Self { rest: bytes, decoded_bytes: 0, damaged: 0, records: PhantomData }
     }
 
-    fn parse(&mut self, text: &[u8]) -> Vec<Record> {
+    fn parse(&mut self, text: &[u8]) -> Vec<R> {
         self.decoded_bytes += text.len();
         let lines = text.split_inclusive(|byte| *byte == b'\n');
         let parse = |line| serde_json::from_slice(line).inspect_err(|_| self.damaged += 1).ok();
@@ -55,10 +60,10 @@ impl<'a> Blocks<'a> {
     }
 }
 
-impl Iterator for Blocks<'_> {
-    type Item = Vec<Record>;
+impl<R: Spooled> Iterator for Blocks<'_, R> {
+    type Item = Vec<R>;
 
-    fn next(&mut self) -> Option<Vec<Record>> {
+    fn next(&mut self) -> Option<Vec<R>> {
         let bytes = mem::take(&mut self.rest);
         let found = (0..bytes.len()).find_map(|start| Some((start, unseal(&bytes[start..])?)));
         let skipped = found.as_ref().map_or(bytes.len(), |(start, _)| *start);

@@ -6,11 +6,10 @@
 
 use std::{collections::HashMap, mem};
 
-use link::protocol::Record;
 use model::{Outcome, ResourceId, Severity};
 
 use super::{
-    Spool,
+    Spool, Spooled,
     block::{self, Blocks},
     segment::Segment,
 };
@@ -35,7 +34,7 @@ impl Level {
     }
 }
 
-impl Spool {
+impl<R: Spooled> Spool<R> {
     /// Compacts segments until the sum of their `size` is within `limit`.
     pub(super) fn shrink(&mut self, limit: u64, size: fn(&Segment) -> u64) {
         while let Some(index) = self.select_for_compaction(limit, size) {
@@ -60,7 +59,7 @@ impl Spool {
         let (number, level) = self.segments[index].id();
         // An unreadable segment counts as damaged.
         let bytes = self.segments[index].read(&self.directory).unwrap_or_else(|_| vec![0]);
-        let (kept, dropped) = filter(&bytes, level.next());
+        let (kept, dropped) = filter::<R>(&bytes, level.next());
         self.dropped += dropped;
         let Some(level) = level.next().filter(|_| !kept.is_empty()) else {
             return self.remove(index);
@@ -75,20 +74,20 @@ impl Spool {
 }
 
 /// Returns the records that a level retains, and the number of the others.
-fn filter(bytes: &[u8], level: Option<Level>) -> (Vec<Record>, u64) {
+fn filter<R: Spooled>(bytes: &[u8], level: Option<Level>) -> (Vec<R>, u64) {
     let mut severities: HashMap<ResourceId, Option<Severity>> = HashMap::new();
-    let mut is_retained = |record: &Record| match (record, level) {
-        (Record::Result(result), Some(Level::Changes)) => {
+    let mut is_retained = |record: &R| match (record.as_result(), level) {
+        (Some(result), Some(Level::Changes)) => {
             let severity = match result.outcome {
                 Outcome::Passed { .. } => None,
                 Outcome::Failed { severity, .. } => Some(severity),
             };
             severities.insert(result.resource.clone(), severity) != Some(severity)
         }
-        (Record::Result(_), Some(_)) => true,
+        (Some(_), Some(_)) => true,
         _ => false,
     };
-    let (mut blocks, mut total) = (Blocks::new(bytes), 0);
+    let (mut blocks, mut total) = (Blocks::<R>::new(bytes), 0);
     let records = blocks.by_ref().flatten().inspect(|_| total += 1);
     let kept: Vec<_> = records.filter(|record| is_retained(record)).collect();
     let dropped = total - kept.len() as u64 + blocks.damaged;
