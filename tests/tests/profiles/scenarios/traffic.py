@@ -41,17 +41,19 @@ def queries(port, per_second, name):
 
 
 @contextlib.contextmanager
-def unfinished_requests(port, count):
+def unfinished_requests(port, count, pause=0.0):
     with contextlib.ExitStack() as connections:
         for _ in range(count):
             connection = connections.enter_context(socket.create_connection((HOST, port)))
             with contextlib.suppress(ConnectionError):
                 connection.sendall(b"GET / HTTP/1.1\r\n")
+            time.sleep(pause)
         yield connection
 
 
 def stalled(port, count):
-    with unfinished_requests(port, count):
+    # A nearly full nginx closes the connections from which it has read nothing yet, which would leave it free ones.
+    with unfinished_requests(port, count, pause=0.005):
         signal.pause()
 
 
