@@ -266,8 +266,10 @@ impl Unconfirmed {
         let passes = self.checks.get(row.id()).and_then(LatestCheck::level)
             == Some(Level::UNRANKED)
             && row.pending().is_empty();
-        situation.is_refuted(row.id(), Level::WARNING)
-            || has_recovered(row) && (passes || Some(row.state.health_since) > alert.outage_since)
+        // A profile that starts again is HEALTHY until the `for` of its fault has passed.
+        let is_newer =
+            row.spec.check.feed().is_none() && Some(row.state.health_since) > alert.outage_since;
+        situation.is_refuted(row.id(), Level::WARNING) || has_recovered(row) && (passes || is_newer)
     }
 }
 
