@@ -48,6 +48,11 @@ const ROUTE: &[Key] = &[
         SCALARS,
         "Labels that group alerts into one notification. `...` means all labels.",
     ),
+    Key::new(
+        "labels",
+        LABELS,
+        "Values for the template function `routeLabels`. They are templates.",
+    ),
     Key::new("group_wait", DURATION, "Delay before the first notification of a new group.")
         .defaults_to("30s"),
     Key::new(
@@ -75,7 +80,7 @@ const ROUTE: &[Key] = &[
     Key::new(
         "routes",
         ValueType::List(MAX_ENTRIES, &ValueType::Recursive),
-        "Child routes, with the same keys. They inherit the receiver, grouping and timing.",
+        "Child routes, with the same keys. They inherit the receiver, grouping, timing and labels.",
     ),
 ];
 
@@ -142,6 +147,8 @@ pub struct Route {
     pub group_interval: Millis,
     /// Time after which an unchanged notification is repeated.
     pub repeat_interval: Millis,
+    /// The sources of the templates in `labels`.
+    pub(crate) labels: Labels,
     pub(crate) mute: Vec<String>,
     pub(crate) active: Vec<String>,
     /// See [`Routing::add_default`].
@@ -244,6 +251,8 @@ impl Routing {
         };
         let (mute, active) = (intervals("mute_time_intervals"), intervals("active_time_intervals"));
         let matchers = Matchers::decode(table, MATCHERS);
+        let mut labels = parent.labels.clone();
+        labels.extend(table.value::<Labels>("labels"));
         let route = Route {
             path: if parent.path.is_empty() {
                 matchers.to_string()
@@ -262,6 +271,7 @@ impl Routing {
             is_default: false,
             continues: table.value("continue"),
             children: Vec::new(),
+            labels,
             mute,
             active,
             matchers,
@@ -283,6 +293,7 @@ impl Routing {
             group_wait: Millis(0),
             group_interval: DEFAULT_ROUTE_INTERVAL,
             repeat_interval: DEFAULT_ROUTE_REPEAT,
+            labels: Labels::new(),
             mute: Vec::new(),
             active: Vec::new(),
             is_default: true,
@@ -317,6 +328,18 @@ impl Routing {
     #[must_use]
     pub fn root_receiver(&self) -> Option<&str> {
         self.routes.first().filter(|root| !root.is_default).map(|root| root.receiver.as_str())
+    }
+
+    /// Returns the distinct names and templates in the `labels` of all routes.
+    #[must_use]
+    pub fn label_templates(&self) -> BTreeSet<(&String, &String)> {
+        self.routes.iter().flat_map(|route| &route.labels).collect()
+    }
+
+    /// Returns the `labels` of the route with this index.
+    pub(crate) fn route_labels(&self, index: Option<usize>) -> Labels {
+        let route = index.and_then(|index| self.routes.get(index));
+        route.map(|route| route.labels.clone()).unwrap_or_default()
     }
 
     /// True if the configuration has a `route`.
@@ -421,6 +444,7 @@ impl Route {
             group_wait: root.default("group_wait").unwrap_or_default(),
             group_interval: root.default("group_interval").unwrap_or_default(),
             repeat_interval: root.default("repeat_interval").unwrap_or_default(),
+            labels: Labels::new(),
             mute: Vec::new(),
             active: Vec::new(),
             matchers: Matchers::default(),

@@ -6,6 +6,7 @@ mod functions;
 mod methods;
 mod numbers;
 mod rewrite;
+mod route_labels;
 #[cfg(test)]
 mod tests;
 mod time;
@@ -34,9 +35,9 @@ const MAX_STEPS: u64 = 1_000_000;
 const MAX_BRANCHES: usize = 1_000;
 const MAIN: &str = "";
 
-/// Named templates that other templates can call.
+/// Named templates that other templates can call. Cheap to clone.
 #[derive(Debug, Clone)]
-pub struct Library(BTreeMap<String, rewrite::Tree>);
+pub struct Library(Arc<BTreeMap<String, rewrite::Tree>>);
 
 /// A compiled template, including the templates that it calls. Cheap to clone.
 #[derive(Clone)]
@@ -58,6 +59,8 @@ pub struct RenderContext {
     now: WallTime,
     /// For `externalURL`.
     external_url: String,
+    /// For `routeLabels`.
+    route_labels: Labels,
     /// Results for the `query` function, by query.
     pub(crate) query_results: BTreeMap<String, Value>,
     /// The query that had no result yet.
@@ -98,11 +101,11 @@ impl Default for Library {
     /// The built-in templates, which receivers use by default.
     fn default() -> Self {
         static BUILT_IN: LazyLock<Library> = LazyLock::new(|| {
-            let mut library = Library(BTreeMap::new());
+            let mut library = Library(Arc::default());
             library
                 .add(include_str!("template/default.tmpl"))
                 .expect("the built-in templates are valid");
-            library.0.values_mut().for_each(|tree| tree.is_built_in = true);
+            Arc::make_mut(&mut library.0).values_mut().for_each(|tree| tree.is_built_in = true);
             library
         });
         BUILT_IN.clone()
@@ -116,7 +119,8 @@ impl Library {
     ///
     /// Returns the syntax error and its line.
     pub fn add(&mut self, source: &str) -> Result<(), String> {
-        self.0.extend(parse(source)?.into_iter().filter(|(name, _)| name != MAIN));
+        let defined = parse(source)?.into_iter().filter(|(name, _)| name != MAIN);
+        Arc::make_mut(&mut self.0).extend(defined);
         Ok(())
     }
 

@@ -152,6 +152,13 @@ async fn catch_up(api: &ApiState) {
 }
 
 /// Uses the labels at the time of the run, so that a resource's new owner cannot read earlier output.
+/// Returns the retained runs within the caller's scope that have applied a recommendation.
+pub(crate) fn applied_runs(api: &ApiState) -> Vec<Run> {
+    let runs = api.hooks().actions.iter().flat_map(Actions::runs);
+    let applied = runs.filter(|run| run.state == State::Succeeded && !run.call.changes.is_empty());
+    applied.filter(|run| is_visible(api, run)).collect()
+}
+
 fn is_visible(api: &ApiState, run: &Run) -> bool {
     let scope = api.caller().scope();
     scope.is_all()

@@ -28,7 +28,7 @@ use utoipa_axum::routes;
 use crate::{
     access::Call,
     body,
-    error::{ApiError, KeepErrorBody, Kind},
+    error::{ApiError, ErrorFormat, KeepErrorBody, Kind},
     routes::{
         Class::{LargeRead, SelfLimited, Standard},
         Routes,
@@ -66,7 +66,9 @@ pub(crate) fn routes(routes: &mut Routes) {
     // A test has its own, longer timeout.
     routes.add(SelfLimited, TEST_RECEIVER, routes!(receivers::test_receiver));
 
-    let mut add = |call, path, methods| routes.add_without_openapi(Standard, call, path, methods);
+    let mut add = |call, path, methods| {
+        routes.add_foreign(ErrorFormat::Alertmanager, Standard, call, path, methods);
+    };
     add(LIST_ALERTS, "/api/v2/status", get(alertmanager::status));
     add(LIST_ALERTS, "/api/v2/receivers", get(alertmanager::receivers));
     add(LIST_ALERTS, "/api/v2/alerts", get(alertmanager::alerts));
@@ -76,7 +78,9 @@ pub(crate) fn routes(routes: &mut Routes) {
     add(LIST_ALERTS, "/api/v2/silence/{id}", get(silences::get_one));
     add(PUT_SILENCE, "/api/v2/silences", post(silences::put));
     add(EXPIRE_SILENCE, "/api/v2/silence/{id}", delete(silences::expire));
-    add(FOLLOW_LINK, "/acknowledge/{id}", get(link::page).post(link::acknowledge));
+
+    let acknowledge = get(link::page).post(link::acknowledge);
+    routes.add_without_openapi(Standard, FOLLOW_LINK, "/acknowledge/{id}", acknowledge);
 }
 
 /// Returns the node's alerting service.

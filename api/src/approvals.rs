@@ -3,7 +3,8 @@
 //! The first request stores an approval and is rejected. Once another admin has approved it, the requester repeats the
 //! request, which uses the approval up.
 //!
-//! Invariants: only a digest of the change is stored. An approval admits one request, on whichever node.
+//! Invariants: the change is stored only as a digest and a description without credentials.
+//! An approval admits one request, on whichever node.
 
 mod decide;
 mod record;
@@ -71,6 +72,11 @@ pub(crate) async fn require_at_version(
     Box::pin(request_or_use(api, change, config_version)).await
 }
 
+/// Returns true if `auth.require_approval_for` lists a kind of object.
+pub(crate) fn covers(api: &ApiState, kind: &'static configuration::kind::Kind) -> bool {
+    api.hooks().access.as_ref().is_some_and(|access| access.require_approval_for.contains(&kind))
+}
+
 async fn request_or_use(
     api: &ApiState,
     change: Change,
@@ -102,6 +108,7 @@ async fn request_or_use(
         summary: truncate(&change.summary),
         details: truncate_details(&change.details),
         requester,
+        is_from_operator: api.caller().authorize(APPROVE_CHANGE).is_err(),
         requested_at: now,
         expires_at: now.plus(LIFETIME),
         approved_by: None,

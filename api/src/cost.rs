@@ -26,6 +26,7 @@ use raft::Consistency;
 pub use reports::statement::CostHook;
 use utoipa_axum::routes;
 
+pub(crate) use self::statement::cluster_costs;
 use crate::{
     access::{Call, Caller, RequestContext},
     error::{ApiError, Kind},

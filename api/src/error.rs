@@ -2,6 +2,7 @@
 //!
 //! Invariant: an [`ApiError`] is serialized only in [`render`], because only the outermost layer knows the request id.
 
+mod foreign;
 mod kind;
 mod mapping;
 pub(crate) mod problem;
@@ -13,6 +14,7 @@ use axum::{
 };
 use model::decode::{Problem as FieldProblem, Problems};
 
+pub(crate) use foreign::{ErrorFormat, JSON_RPC_INVALID_REQUEST, prometheus_error_type};
 pub(crate) use kind::Kind;
 pub(crate) use mapping::rejection_error;
 pub(crate) use problem::{KeepErrorBody, render};

@@ -3,6 +3,7 @@
 mod concurrency;
 mod csrf;
 mod deadline;
+mod error_format;
 mod finalize;
 mod host;
 mod instrument;
@@ -14,6 +15,7 @@ pub(crate) mod spans;
 pub(crate) use concurrency::{acquire_request_permit, limit_concurrency};
 pub(crate) use csrf::{check_site, reject_cross_site};
 pub(crate) use deadline::deadline;
+pub(crate) use error_format::mark_error_format;
 pub(crate) use finalize::finalize_response;
 pub(crate) use host::{check_host, reject_unknown_hosts};
 pub(crate) use instrument::record_metrics;

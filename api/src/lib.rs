@@ -2,7 +2,8 @@
 //!
 //! Invariants:
 //! - every response has `X-Request-Id`, `Bellwether-Revision` and `Bellwether-Consistency`;
-//! - every error is returned as problem details (RFC 9457) and includes a remedy;
+//! - every error is returned as problem details (RFC 9457) and includes a remedy, unless its route belongs to another
+//!   project's API that has a format of its own;
 //! - every body, page, queue and wait is bounded;
 //! - no response is sent before the state behind it is durable on a majority, except for a spooled ping.
 
@@ -41,6 +42,7 @@ mod links;
 mod logs;
 mod machines;
 mod maintenance;
+mod mcp;
 mod metrics;
 mod names;
 mod objects;

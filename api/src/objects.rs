@@ -2,6 +2,7 @@
 //!
 //! Receivers, status pages and dashboards have lists of their own, which show more than their settings.
 
+mod approval;
 mod batch;
 mod paging;
 pub(crate) mod precondition;
@@ -28,6 +29,7 @@ use utoipa_axum::routes;
 
 use crate::{
     access::{Call, Object, RequestContext},
+    approvals,
     body::JsonBody,
     config::service,
     error::ApiError,
@@ -336,7 +338,23 @@ pub(crate) async fn write(
     outcome.map_err(|error| expected.error(error))
 }
 
+/// Makes the edits, once they are approved if their kind needs that.
 pub(crate) async fn commit(
+    api: &ApiState,
+    edits: ObjectEdits,
+) -> Result<Result<ChangedObjectsView, Error>, ApiError> {
+    if !edits.dry_run && approvals::covers(api, edits.kind) {
+        // No one is asked to approve a change that is invalid, or that the caller may not make.
+        let trial = ObjectEdits { dry_run: true, ..edits.clone() };
+        match execute(api, trial).await? {
+            Ok(tried) => Box::pin(approval::require(api, &edits, &tried.plan)).await?,
+            Err(error) => return Ok(Err(error)),
+        }
+    }
+    execute(api, edits).await
+}
+
+async fn execute(
     api: &ApiState,
     edits: ObjectEdits,
 ) -> Result<Result<ChangedObjectsView, Error>, ApiError> {

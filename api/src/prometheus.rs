@@ -11,7 +11,9 @@ mod labels;
 mod params;
 mod query;
 mod rules;
+mod server;
 mod status;
+mod target_metadata;
 mod write;
 
 use std::time::Duration;
@@ -27,7 +29,7 @@ use model::access::AccessRight::{Manage, Read, Report, Write};
 use crate::{
     access::Call,
     backup::GET_BACKUP,
-    error::{ApiError, Kind},
+    error::{ApiError, ErrorFormat, Kind},
     routes::{Class::SelfLimited, Routes},
     state::ApiState,
 };
@@ -44,11 +46,13 @@ const DELETE_SERIES: Call = Call::unscoped("DeleteSeries", Manage);
 
 pub(crate) fn routes(routes: &mut Routes) {
     // The history service limits the time and memory of all these routes.
-    let mut add =
-        |call, path, methods| routes.add_without_openapi(SelfLimited, call, path, methods);
+    let mut add = |call, path, methods| {
+        routes.add_foreign(ErrorFormat::Prometheus, SelfLimited, call, path, methods);
+    };
     add(QUERY_SAMPLES, "/api/v1/query", get(query::instant).post(query::instant));
     add(QUERY_SAMPLES, "/api/v1/query_range", get(query::range).post(query::range));
     add(QUERY_SAMPLES, "/api/v1/query_exemplars", get(query::exemplars).post(query::exemplars));
+    add(QUERY_SAMPLES, "/api/v1/format_query", get(query::format).post(query::format));
     add(QUERY_SAMPLES, "/api/v1/series", get(labels::series).post(labels::series));
     add(QUERY_SAMPLES, "/api/v1/labels", get(labels::names).post(labels::names));
     add(QUERY_SAMPLES, "/api/v1/label/{name}/values", get(labels::values));
@@ -58,23 +62,39 @@ pub(crate) fn routes(routes: &mut Routes) {
     add(QUERY_SAMPLES, "/api/v1/targets", get(status::targets));
     add(QUERY_SAMPLES, "/api/v1/status/buildinfo", get(status::build));
     add(QUERY_SAMPLES, "/api/v1/status/tsdb", get(status::store));
+    add(QUERY_SAMPLES, "/api/v1/status/config", get(server::config));
+    add(QUERY_SAMPLES, "/api/v1/status/flags", get(server::flags));
+    add(QUERY_SAMPLES, "/api/v1/status/runtimeinfo", get(server::runtime));
+    add(QUERY_SAMPLES, "/api/v1/alertmanagers", get(server::alertmanagers));
+    add(QUERY_SAMPLES, "/api/v1/targets/metadata", get(target_metadata::list));
     add(QUERY_SAMPLES, "/federate", get(query::federate));
-
-    let push = || put(write::push).post(write::push).delete(write::push);
-    add(WRITE_SAMPLES, "/api/v1/write", post(write::remote));
-    add(WRITE_SAMPLES, "/api/v1/otlp/v1/metrics", post(write::otlp));
-    add(WRITE_SAMPLES, "/metrics/job/{*group}", push());
-    add(WRITE_SAMPLES, "/metrics/job@base64/{*group}", push());
-    // Clients append the path to an address that may end in a slash, which Pushgateway tolerates.
-    add(WRITE_SAMPLES, "//metrics/job/{*group}", push());
-    add(WRITE_SAMPLES, "//metrics/job@base64/{*group}", push());
-    add(IMPORT_HISTORY, "/api/v1/history/import", post(import::batch));
 
     let delete_series = post(admin::delete_series).put(admin::delete_series);
     let clean_tombstones = post(admin::clean_tombstones).put(admin::clean_tombstones);
     add(COMPACT_HISTORY, "/api/v1/admin/tsdb/compact", post(admin::compact));
     add(DELETE_SERIES, "/api/v1/admin/tsdb/delete_series", delete_series);
     add(COMPACT_HISTORY, "/api/v1/admin/tsdb/clean_tombstones", clean_tombstones);
+
+    let otlp = post(write::otlp);
+    routes.add_foreign(
+        ErrorFormat::Otlp,
+        SelfLimited,
+        WRITE_SAMPLES,
+        "/api/v1/otlp/v1/metrics",
+        otlp,
+    );
+
+    // Remote write and Pushgateway define no format for errors, and the remaining routes are our own.
+    let mut add =
+        |call, path, methods| routes.add_without_openapi(SelfLimited, call, path, methods);
+    let push = || put(write::push).post(write::push).delete(write::push);
+    add(WRITE_SAMPLES, "/api/v1/write", post(write::remote));
+    add(WRITE_SAMPLES, "/metrics/job/{*group}", push());
+    add(WRITE_SAMPLES, "/metrics/job@base64/{*group}", push());
+    // Clients append the path to an address that may end in a slash, which Pushgateway tolerates.
+    add(WRITE_SAMPLES, "//metrics/job/{*group}", push());
+    add(WRITE_SAMPLES, "//metrics/job@base64/{*group}", push());
+    add(IMPORT_HISTORY, "/api/v1/history/import", post(import::batch));
     add(GET_BACKUP, "/api/v1/admin/tsdb/blocks", get(admin::list_blocks));
     add(GET_BACKUP, "/api/v1/admin/tsdb/blocks/{id}", get(admin::get_block));
 }

@@ -4,11 +4,13 @@
 
 mod registry;
 
+use std::sync::Arc;
+
 use axum::{Extension, Router, middleware};
 use tower_http::{CompressionLevel, compression::CompressionLayer};
 use utoipa_axum::router::OpenApiRouter;
 
-use crate::{docs, layer, state::ApiState};
+use crate::{docs, layer, mcp, state::ApiState};
 pub(crate) use registry::Routes;
 pub use registry::undocumented_routes;
 
@@ -39,6 +41,7 @@ const FEATURES: &[fn(&mut Routes)] = &[
     crate::logs::routes,
     crate::machines::routes,
     crate::maintenance::routes,
+    crate::mcp::routes,
     crate::metrics::routes,
     crate::objects::routes,
     crate::service_profiles::routes,
@@ -101,13 +104,18 @@ fn document(state: ApiState) -> docs::Document {
 
 /// Builds the complete API as a service, for [`crate::serve`] or for tests.
 pub fn router(state: ApiState) -> Router {
-    let (routes, _) = with_limits(Routes::of(FEATURES), &state).split_for_parts();
+    let registered = Routes::of(FEATURES);
+    let error_formats = Arc::new(registered.error_formats());
+    let (routes, _) = with_limits(registered, &state).split_for_parts();
     let hosts = state.hooks().hosts.clone();
+    let dispatcher = mcp::Dispatcher::new(routes.clone().with_state(state.clone()));
     let routes = routes
+        .layer(Extension(dispatcher))
         .layer(Extension(document(state.clone())))
         .layer(middleware::from_fn(layer::catch_panics))
         .layer(middleware::from_fn_with_state(hosts.clone(), layer::reject_cross_site))
         .layer(middleware::from_fn_with_state(hosts.clone(), layer::reject_unknown_hosts))
+        .layer(middleware::from_fn_with_state(error_formats, layer::mark_error_format))
         .layer(middleware::from_fn_with_state(state.clone(), layer::finalize_response))
         .layer(middleware::from_fn_with_state(state.clone(), layer::record_metrics))
         // The best compression level would use several MiB per response.

@@ -137,6 +137,8 @@ pub struct Access {
     pub session_lifetime: Option<Millis>,
     /// True if applying a configuration and granting the admin role need a second admin.
     pub require_approval: bool,
+    /// The kinds of object whose changes need approval too.
+    pub require_approval_for: Vec<&'static configuration::kind::Kind>,
     /// True if every call that needs credentials is logged.
     pub access_log: bool,
     /// Age at which personal data is deleted. If `None`, it is not deleted by age.

@@ -260,7 +260,7 @@ pub(crate) async fn get_uptime_timeline(
     query: Query,
 ) -> Result<Response, ApiError> {
     let has_own_check = |row: &model::Resource| row.spec.check.feed().is_none();
-    let id = crate::resources::infrastructure_id::resolve(&api, id, has_own_check).await?;
+    let id = crate::resources::infrastructure_id::resolve(&api, id, has_own_check).await?.id;
     let (stamp, found) = timeline(&api, &id, query).await?;
     Ok((stamp, Json(found)).into_response())
 }
@@ -304,19 +304,19 @@ pub(crate) async fn get_overview(
     let period = now.minus(DEFAULT_PERIOD)..now;
     let summary = pager(&api)?.uptime(period, Selector::ALL, team.clone()).await?;
     let (dispatcher, _) = pager(&api)?.dispatcher().await?;
+    let exists = |id: &ResourceId| {
+        api.caller().scope().contains_id(api.shards(), id)
+            && api.shards().local_resource(id).is_some()
+    };
     let mut by_type = BTreeMap::new();
-    summary
-        .resources
-        .iter()
-        .filter(|(id, ..)| {
-            api.caller().scope().contains_id(api.shards(), id)
-                && api.shards().local_resource(id).is_some()
-        })
-        .for_each(|(_, kind, _)| *by_type.entry(kind.as_str().to_owned()).or_default() += 1);
+    for (_, kind, _) in summary.resources.iter().filter(|(id, ..)| exists(id)) {
+        *by_type.entry(kind.as_str().to_owned()).or_default() += 1;
+    }
+    let by_infrastructure_type = summary.infrastructures.count_by_type(&exists);
     let active = dispatcher
         .alerts()
         .filter(|(_, alert)| alert.is_firing() && alert.is_within(&team))
         .filter(|(_, alert)| alert.excuse.is_none() && !alert.is_in_downtime())
         .count();
-    Ok(Json(OverviewView::of(by_type, &summary.total(), active)))
+    Ok(Json(OverviewView::of(by_type, by_infrastructure_type, &summary.total(), active)))
 }

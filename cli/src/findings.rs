@@ -35,7 +35,7 @@ pub enum FindingCommand {
     Report(report::ReportArgs),
     /// Import Trivy reports, or an OpenTofu or Terraform state to compare with the cloud
     #[command(
-        after_help = "Examples:\n  trivy image --format json --list-all-pkgs=false shop:1.4.2 | bellwether finding import -\n  tofu show -json | bellwether finding import - --name prod"
+        after_help = "Examples:\n  trivy image --format json shop:1.4.2 | bellwether finding import - --covers critical,high\n  tofu show -json | bellwether finding import - --name prod"
     )]
     Import(import::ImportArgs),
 }

@@ -15,7 +15,8 @@ use import::{
     blackbox::{self, Target},
     gatus, kuma,
 };
-use model::Kinds;
+use model::{HealthStatus, Kinds};
+use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::{
@@ -65,8 +66,25 @@ pub enum ImportCommand {
         /// Directory to write passwords and tokens to; without it, checks and receivers that need one are skipped
         #[arg(long, value_name = "DIR")]
         secrets_dir: Option<PathBuf>,
+        /// Run each converted check once from this machine, and list those that fail; exits 1 if there are any
+        #[arg(long)]
+        test: bool,
     },
 }
+
+/// The result of one run of a converted check.
+#[derive(Debug, Serialize)]
+pub struct TestResult {
+    /// The resource id.
+    pub id: String,
+    /// The health that this result leads to if it persists. UNKNOWN if the check could not run.
+    pub health_status: HealthStatus,
+    /// The reason for the health status; may be empty.
+    pub reason: String,
+}
+
+/// Runs each check of a configuration once, given its YAML.
+pub type TestChecks<'a> = &'a dyn Fn(&str) -> Result<Vec<TestResult>, CliError>;
 
 /// The arguments that Gatus and blackbox exporter share.
 #[derive(Debug, Args)]
@@ -77,6 +95,9 @@ pub struct Input {
     /// Directory to write passwords and tokens to; without it, checks that need one are skipped
     #[arg(long, value_name = "DIR")]
     secrets_dir: Option<PathBuf>,
+    /// Run each converted check once from this machine, and list those that fail; exits 1 if there are any
+    #[arg(long)]
+    test: bool,
 }
 
 fn target(text: &str) -> Result<Target, &'static str> {
@@ -89,12 +110,17 @@ fn target(text: &str) -> Result<Target, &'static str> {
 }
 
 /// Prints the configuration to standard output, and the differences to standard error.
-pub fn run(command: &ImportCommand, kinds: Kinds, output: &Output) -> Result<Verdict, CliError> {
-    let secrets_dir = match command {
+pub fn run(
+    command: &ImportCommand,
+    kinds: Kinds,
+    test_checks: TestChecks<'_>,
+    output: &Output,
+) -> Result<Verdict, CliError> {
+    let (secrets_dir, wants_test) = match command {
         ImportCommand::Gatus { input, .. } | ImportCommand::Blackbox { input, .. } => {
-            &input.secrets_dir
+            (&input.secrets_dir, input.test)
         }
-        ImportCommand::UptimeKuma { secrets_dir, .. } => secrets_dir,
+        ImportCommand::UptimeKuma { secrets_dir, test, .. } => (secrets_dir, *test),
     };
     let store = |name: &str, value: &str| {
         let directory =
@@ -104,13 +130,41 @@ pub fn run(command: &ImportCommand, kinds: Kinds, output: &Output) -> Result<Ver
     };
     let report = convert(command, kinds).and_then(|conversion| conversion.finish(kinds, &store));
     let report = report.map_err(|reason| CliError::Failed(printable(&reason)))?;
-    if output.format == Format::Json {
-        output.show(&json!(report), |_| Vec::new(), |_| String::new())?;
-    } else {
+    let is_json = output.format == Format::Json;
+    if !is_json {
         output.print(&report.configuration)?;
         summarize(&report);
     }
-    Ok(Verdict::Good)
+    let tests = wants_test.then(|| test_checks(&report.configuration)).transpose()?;
+    if is_json {
+        let mut document = json!(report);
+        if let Some(tests) = &tests {
+            document["tests"] = json!(tests);
+        }
+        output.show(&document, |_| Vec::new(), |_| String::new())?;
+    } else if let Some(tests) = &tests {
+        summarize_tests(tests);
+    }
+    Ok(if tests.iter().flatten().all(TestResult::is_passed) { Verdict::Good } else { Verdict::Bad })
+}
+
+impl TestResult {
+    fn is_passed(&self) -> bool {
+        self.health_status == HealthStatus::Healthy
+    }
+}
+
+fn summarize_tests(tests: &[TestResult]) {
+    let failed: Vec<_> = tests.iter().filter(|test| !test.is_passed()).collect();
+    for TestResult { id, health_status, reason } in &failed {
+        note(&format!("{id} is {health_status}: {}", printable(reason)));
+    }
+    let passed = tests.len() - failed.len();
+    note(&format!(
+        "{} tested: {passed} passed, {} did not",
+        counted(tests.len(), "check"),
+        failed.len()
+    ));
 }
 
 fn convert(command: &ImportCommand, kinds: Kinds) -> Result<Conversion, String> {

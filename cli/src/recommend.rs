@@ -1,9 +1,11 @@
 //! `bellwether report recommend`: lists signs of coming failure, better requests and sizes, and waste.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use anstyle::{AnsiColor, Style};
-use api_types::recommendations::{RecommendationListView, RecommendationView, RequestChangeView};
+use api_types::recommendations::{
+    AppliedSavingView, RecommendationListView, RecommendationView, RequestChangeView,
+};
 use clap::Args;
 use model::{ResourceId, cost::format_money};
 
@@ -58,7 +60,13 @@ pub async fn run(
         // Reports a misspelled id, which must not look like a resource without problems.
         client.get(&RESOURCES, &[id.as_str()], &Query::new()).await?;
     }
-    let text = if args.patch { commands(all)? } else { render(all, args.id.is_some(), output) };
+    let mut text = if args.patch { commands(all)? } else { render(all, args.id.is_some(), output) };
+    if let Some(applied) = &list.applied {
+        if !text.is_empty() {
+            text.push('\n');
+        }
+        text.push_str(&render_applied(applied));
+    }
     output.show(
         &json,
         |_| names(all, |one| one.resource_id.as_ref().unwrap_or(&one.subject)),
@@ -121,13 +129,25 @@ fn render_one(one: &RecommendationView, output: &Output) -> String {
     let place: Vec<&str> = one.cluster.iter().chain(&one.namespace).map(String::as_str).collect();
     let place = if place.is_empty() { String::new() } else { format!(" in {}", place.join("/")) };
     let heading = printable(&format!("{}{place} - {}", one.subject, one.summary));
-    let saving = one.saving_per_month.iter().map(|(currency, amount)| {
-        format!("Saving: about {} {currency} per month", format_money(*amount))
-    });
+    let saving = savings(&one.saving_per_month);
     let lines = one.evidence.iter().cloned().chain(one.changes.iter().map(change)).chain(saving);
     let lines = lines.chain([format!("Action: {}", one.action)]);
     let lines: String = lines.map(|line| format!("         {}\n", printable(&line))).collect();
     format!("{severity}  {heading}\n{lines}")
+}
+
+fn savings(per_month: &BTreeMap<String, f64>) -> Vec<String> {
+    let lines = per_month.iter().map(|(currency, amount)| {
+        let label = if *amount < 0.0 { "Added cost" } else { "Saving" };
+        format!("{label}: about {} {currency} per month", format_money(amount.abs()))
+    });
+    lines.collect()
+}
+
+fn render_applied(applied: &AppliedSavingView) -> String {
+    let runs = counted(applied.runs, "run");
+    let amounts = printable(&savings(&applied.saving_per_month).join(". "));
+    format!("Applied by {runs}. {amounts}.\n")
 }
 
 fn change(change: &RequestChangeView) -> String {

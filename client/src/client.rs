@@ -75,7 +75,12 @@ impl Client {
     /// the API.
     #[must_use]
     pub fn dialer(&self, declared: Origin) -> Dialer<'_> {
-        let is_restricted = declared == Origin::Api || !self.trusts_config;
-        Dialer::new(&self.resolver, self.policy.as_ref().filter(|_| is_restricted))
+        Dialer::new(&self.resolver, self.policy.as_ref().filter(|_| self.restricts(declared)))
+    }
+
+    /// Returns true if the address policy applies to a target declared at `declared`.
+    #[must_use]
+    pub fn restricts(&self, declared: Origin) -> bool {
+        declared == Origin::Api || !self.trusts_config
     }
 }

@@ -18,25 +18,19 @@ const MAX_TARGET_VALUES: usize = 1_000_000;
 /// Reads a file with the same parser and encodings as the configuration, and passes its keys to `read`. Returns all
 /// errors, sorted by line.
 pub fn document(file: &Path, read: &mut dyn FnMut(&mut Fields<'_>)) -> Vec<ConfigProblem> {
-    document_with_warnings(file, read).0
-}
-
-/// Like [`document`], and returns the warnings after the errors.
-pub fn document_with_warnings(
-    file: &Path,
-    read: &mut dyn FnMut(&mut Fields<'_>),
-) -> (Vec<ConfigProblem>, Vec<ConfigProblem>) {
-    values(file, &mut |value, problems| {
+    let (errors, _) = values(file, &mut |value, problems| {
         let empty = serde_json::json!({});
         if let Some(fields) =
             Fields::new(if value.is_null() { &empty } else { &*value }, "", problems)
         {
             fields.decode_all(&mut *read);
         }
-    })
+    });
+    errors
 }
 
-/// Like [`document_with_warnings`], for a decoder that adapts the values first. It must not move items of lists.
+/// Like [`document`], for a decoder that adapts the values first. It must not move items of lists. Returns the warnings
+/// after the errors.
 pub fn values(
     file: &Path,
     read: &mut dyn FnMut(&mut Value, &Problems),

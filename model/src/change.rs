@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Offset, Owner, Resource, ResourceSpec, ResourceType, WallTime, diagnosis::Diagnosis,
-    outcome::sanitize,
+    infrastructure, outcome::sanitize,
 };
 
 /// First rules version whose nodes know [`Runtime`] and [`ResourceChange`].
@@ -15,8 +15,6 @@ pub const CHANGE_RULES: u32 = 8;
 pub const ROLLOUT: &str = "rollout";
 /// The kind of change for a promoted replica.
 pub const FAILOVER: &str = "failover";
-/// The lifecycle actions that neither a declaration nor a change of health expresses.
-pub const OPERATIONS: [&str; 5] = ["node_added", "node_removed", FAILOVER, "backup", "restore"];
 /// Labels of a resource that name its version.
 pub const VERSION_LABELS: [&str; 3] = ["image", "app.kubernetes.io/version", "version"];
 /// More than a pod with all the usual sidecars has.
@@ -82,7 +80,7 @@ pub fn rollout(before: &Resource, after: &ResourceSpec) -> Option<String> {
     }
     // Pods, Services and checks copy the labels of their workload or container, whose rollout would count again.
     let is_discovered = matches!(before.identity.owner, Owner::Source(_));
-    if is_discovered && !after.labels.contains_key("infrastructure_type") {
+    if is_discovered && !after.labels.contains_key(infrastructure::TYPE_LABEL) {
         return None;
     }
     VERSION_LABELS.into_iter().find_map(|key| {

@@ -11,6 +11,7 @@ use crate::{
     fault::{EndedFault, OpenFault, ReasonCode},
     health::Input,
     inheritance::ResourceLabels,
+    lifecycle::LifecycleOrigin,
     schema_evolution,
 };
 
@@ -95,6 +96,9 @@ pub struct Event {
     /// The kind of explanation in `reason`; `None` before [`crate::fault::FAULT_RULES`].
     #[serde(default)]
     pub reason_code: Option<ReasonCode>,
+    /// The origin of its lifecycle message; always derived before [`crate::lifecycle::LIFECYCLE_RULES`].
+    #[serde(default)]
+    pub lifecycle: LifecycleOrigin,
 }
 
 /// First rules version whose nodes know actions.
@@ -304,6 +308,7 @@ mod tests {
             faults: Vec::new(),
             ended_faults: Vec::new(),
             reason_code: None,
+            lifecycle: LifecycleOrigin::Derived,
             description: None,
         }
     }

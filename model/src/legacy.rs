@@ -297,6 +297,7 @@ impl Legacy for Event {
             faults: Vec::new(),
             ended_faults: Vec::new(),
             reason_code: None,
+            lifecycle: crate::lifecycle::LifecycleOrigin::Derived,
             description: None,
         })
     }

@@ -35,6 +35,7 @@ use commands::{
     backup::{self, BackupCommand},
     bench, check,
     config::{ConfigCommand, diff, init},
+    import::test_checks,
     rules::{self, CheckFiles, RouteVerb, RuleCommand, TestCommand},
     sources, version,
 };
@@ -72,7 +73,9 @@ fn execute(cli: Cli) -> ExitCode {
         Command::Explain { kind, page } => explain::run(kind.as_deref(), page, &output),
         Command::Bench(args) => bench::run(&args, &output),
         Command::Analyze(command) => analyze::run(&command, &output),
-        Command::Import(command) => import::run(&command, KINDS, &output),
+        Command::Import(command) => {
+            import::run(&command, KINDS, &|yaml| block_on(test_checks(yaml)), &output)
+        }
         Command::Login(args) => block_on(login::login(&args, &cli.common, &output)),
         Command::Logout => block_on(login::logout(&cli.common)),
         Command::Certs(args) => certs::run(&args, &output),

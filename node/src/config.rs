@@ -25,7 +25,7 @@ pub(crate) use config::{
     applied::Draft,
     declared_id, declared_source_id,
     overrides::as_environment,
-    prometheus::{document, document_with_warnings},
+    prometheus::{document, values as document_values},
     targets::Targets,
 };
 use config::{Context, Document, Loaded, Resources, Scope, Sections, overrides, secrets, targets};

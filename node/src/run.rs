@@ -330,7 +330,7 @@ async fn serve(
         let findings = findings.clone();
         let (hosts, status_pages, links) = (hosts.clone(), status_pages.clone(), links.clone());
         let (pager, history, analyzer) = (pager.clone(), history.clone(), analyzer.clone());
-        move |Active { settings, .. }: &Active| {
+        move |active @ Active { settings, .. }: &Active| {
             if !Arc::ptr_eq(&*reloaded_actions.borrow(), &settings.actions) {
                 reloaded_actions.send_replace(Arc::clone(&settings.actions));
             }
@@ -340,6 +340,7 @@ async fn serve(
             findings.configure(Arc::clone(&settings.findings));
             pager.refresh();
             history.configure(settings.history.clone());
+            history.set_charts(active.chart_queries());
             analyzer.configure(settings.analysis.clone());
         }
     };

@@ -131,7 +131,10 @@ fn dispatch(context: &mut Context<'_>, command: &Command) -> std::io::Result<Rep
         Command::Estimates(all) => estimates::apply(context, all),
         Command::Adjust(change) => adjustments::apply(context, change),
         Command::ActionEvent(sequence, update) => action::apply(context, *sequence, update),
-        Command::ReportChange(id, change) => resource_change::apply(context, id, change),
+        Command::ReportChange(id, change) => resource_change::apply(context, id, change, None),
+        Command::ReportMessage(id, change, received) => {
+            resource_change::apply(context, id, change, Some(&**received))
+        }
         Command::DismissFault(dismissal) => dismiss::apply(context, dismissal),
         Command::StartSource(_) => Reply::Version(context.revision.0),
         Command::Feed(feeding) => feed::apply(context, feeding),

@@ -20,8 +20,8 @@ use std::sync::Arc;
 
 use model::{
     Incarnation, Metrics, Miss, NodeId, Offset, Outcome, Owner, ResourceId, ResourceSpec, Revision,
-    WallTime, delivery, diagnosis::Diagnosis, event::ClusterIdentity, health::Estimates,
-    maintenance::Maintenance, selector::Selector,
+    WallTime, change::ResourceChange, delivery, diagnosis::Diagnosis, event::ClusterIdentity,
+    health::Estimates, lifecycle::ReceivedMessage, maintenance::Maintenance, selector::Selector,
 };
 use serde::{Deserialize, Serialize};
 
@@ -305,7 +305,7 @@ pub enum Command {
         before: WallTime,
     },
     /// Shard: publishes a change that a source has reported. Requires [`model::change::CHANGE_RULES`].
-    ReportChange(ResourceId, Box<model::change::ResourceChange>),
+    ReportChange(ResourceId, Box<ResourceChange>),
     /// Shard: ends a fault that cannot be measured. Requires [`model::fault::FAULT_RULES`].
     DismissFault(Box<Dismissal>),
     /// The leader has rejected writes since the previous entry. Requires [`model::fault::FAULT_RULES`].
@@ -318,6 +318,8 @@ pub enum Command {
     DeclareMaintenance(Box<WindowDeclaration>),
     /// Shard: sets and deletes adjustments.
     Adjust(Box<AdjustmentChange>),
+    /// Shard: `ReportChange` with its message. Requires [`model::lifecycle::LIFECYCLE_RULES`].
+    ReportMessage(ResourceId, Box<ResourceChange>, Box<ReceivedMessage>),
 }
 
 /// The parameters with which a group is bootstrapped.

@@ -41,7 +41,7 @@
   evidence: [vulnerability-critical, vulnerability-high, host-security-updates, host-reboot-required]
   controls:
     SOC 2: [CC7.1]
-    HIPAA: [164.308(a)(1)(ii)(B)]
+    HIPAA: [164.308(a)(1)(ii)(B), 164.308(a)(5)(ii)(B)]
     GDPR: [Art. 32(1)(d)]
 - title: Unmanaged changes
   evidence: [drift-missing, drift-changed, drift-unmanaged]

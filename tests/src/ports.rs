@@ -51,6 +51,18 @@ pub fn free_port() -> Result<u16> {
     bail!("all ports from {} to {} are in use", range.start, range.end - 1)
 }
 
+/// Returns a free port for a program that also binds it for UDP, so it is not reserved.
+///
+/// # Errors
+///
+/// Fails if no port is free.
+pub fn free_udp_port() -> Result<u16> {
+    let port = free_port()?;
+    let is_other = |socket: &UdpSocket| !socket.local_addr().is_ok_and(|own| own.port() == port);
+    RESERVATIONS.lock().retain(is_other);
+    Ok(port)
+}
+
 /// Fails if the port is in use, or reserved by any process.
 fn reserve(port: u16) -> std::io::Result<()> {
     let reservation = UdpSocket::bind((Ipv4Addr::LOCALHOST, port))?;

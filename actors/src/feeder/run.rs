@@ -7,7 +7,10 @@ use std::{collections::BTreeSet, sync::Arc};
 use changes::Change;
 use futures_util::future::BoxFuture;
 use kit::source::{Listener, ReportedChange, SourceStore};
-use model::{ResourceId, WallTime, change::CHANGE_RULES, maintenance::Maintenance, pause};
+use model::{
+    Resource, ResourceId, WallTime, change::CHANGE_RULES, lifecycle::LIFECYCLE_RULES,
+    maintenance::Maintenance, pause,
+};
 use raft::{Command, Envelope, Rejection, Shards};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -98,6 +101,18 @@ fn change_id(reported: &ReportedChange) -> String {
     changes::derive_id(&["source", reported.resource_id.as_str(), &reported.key])
 }
 
+/// Returns the command that publishes a change under this rules version, if there is one.
+fn report_command(reported: &ReportedChange, rules: u32) -> Option<Command> {
+    let id = reported.resource_id.clone();
+    let change = Box::new(reported.change.clone());
+    if rules >= LIFECYCLE_RULES {
+        return Some(Command::ReportMessage(id, change, Box::new(reported.received.clone())));
+    }
+    // Sinks then derive the other actions from the declarations and pauses that those cause.
+    let is_published = rules >= CHANGE_RULES && reported.received.message.action.is_operation();
+    is_published.then_some(Command::ReportChange(id, change))
+}
+
 impl Listener for Run {
     fn changed(&self, id: ResourceId) {
         self.pending.changed(id);
@@ -124,6 +139,10 @@ impl SourceStore for Run {
             let of_shard = |shard| self.shards.local_ids_of_source(shard, &self.id);
             Ok((claim.checkpoint.clone(), self.shards.shard_ids().flat_map(of_shard).collect()))
         })
+    }
+
+    fn resource(&self, id: &ResourceId) -> Option<Arc<Resource>> {
+        self.shards.local_resource(id)
     }
 
     fn flush(&self) -> BoxFuture<'_, ()> {
@@ -168,15 +187,14 @@ impl SourceStore for Run {
     fn publish<'a>(&'a self, reported: &'a ReportedChange) -> BoxFuture<'a, Result<(), String>> {
         Box::pin(async move {
             let id = &reported.resource_id;
-            if self.shards.rules_version() < CHANGE_RULES
-                || self.shards.local_resource(id).is_none()
-            {
+            if self.shards.local_resource(id).is_none() {
                 return Ok(());
             }
-            let envelope = Envelope {
-                request: Some(format!("change:{}", change_id(reported))),
-                command: Command::ReportChange(id.clone(), Box::new(reported.change.clone())),
+            let Some(command) = report_command(reported, self.shards.rules_version()) else {
+                return Ok(());
             };
+            let envelope =
+                Envelope { request: Some(format!("change:{}", change_id(reported))), command };
             let committed = self.shards.propose(self.shards.shard_of(id), envelope).await;
             committed.map(drop).map_err(|error| error.to_string())
         })

@@ -153,11 +153,14 @@ pub(crate) fn request(search: &Search<'_>, operation: Operation) -> Result<Reque
     let time = search.index.time_field.as_str();
     let mut query = search.selection.query.as_str();
     let mut from = search.from;
-    // Sorting fails for a mistyped time field, whose range would just match nothing.
-    let sort = json!([{time: {"order": "desc", "numeric_type": "date"}}]);
-    let mut body = json!({"size": 0, "sort": sort, "track_total_hits": false});
+    let mut body = json!({"size": 0, "track_total_hits": false});
     match operation {
-        Operation::Lines(limit) => body["size"] = json!(limit),
+        Operation::Lines(limit) => {
+            body["size"] = json!(limit);
+            // After a rollover, the new index may have no mapping until its first line.
+            let order = json!({"order": "desc", "numeric_type": "date", "unmapped_type": "date"});
+            body["sort"] = json!([{time: order}]);
+        }
         Operation::Volume(step) => {
             let histogram = json!({"field": time, "fixed_interval": format!("{}ms", step.0)});
             body["aggs"]["groups"]["date_histogram"] = histogram;
@@ -185,15 +188,33 @@ pub(crate) fn request(search: &Search<'_>, operation: Operation) -> Result<Reque
     if !tests.is_empty() {
         body["aggs"]["analyzed"] = json!({"filter": {"bool": {"should": tests}}});
     }
-    let range = json!({"gte": from.0, "lt": search.to.0, "format": "epoch_millis"});
-    let own = [json!({"query_string": {"query": query}}), json!({"range": {time: range}})];
+    let own = [json!({"query_string": {"query": query}}), time_range(search, from)];
     let filters = search.scope.iter().chain(&search.selection.groups).map(condition);
     body["query"]["bool"]["filter"] = own.into_iter().chain(filters).collect();
-    Ok(Request {
-        path: format!("/{}/_search", search.index.pattern),
+    Ok(search_request(search.index, &body))
+}
+
+/// The range of a mistyped time field just matches nothing. Sorting by it fails on each shard that has no mapping for
+/// it, and the status is 400 if all have failed.
+pub(crate) fn time_field_check(search: &Search<'_>) -> Request {
+    let time = search.index.time_field.as_str();
+    let sort = json!([{time: {"order": "desc", "numeric_type": "date"}}]);
+    let query = time_range(search, search.from);
+    let body = json!({"size": 0, "track_total_hits": false, "sort": sort, "query": query});
+    search_request(search.index, &body)
+}
+
+fn time_range(search: &Search<'_>, from: WallTime) -> Value {
+    let time = search.index.time_field.as_str();
+    json!({"range": {time: {"gte": from.0, "lt": search.to.0, "format": "epoch_millis"}}})
+}
+
+fn search_request(index: &Index, body: &Value) -> Request {
+    Request {
+        path: format!("/{}/_search", index.pattern),
         content_type: "application/json".to_owned(),
         body: body.to_string(),
-    })
+    }
 }
 
 /// With `fielddata`, aggregations do work on text. Unlike a keyword, it also matches a value with added punctuation.

@@ -241,6 +241,16 @@ impl Search<'_> {
         }
     }
 
+    /// Builds a request that fails if the store's settings are wrong in a way that queries would not notice. Only the
+    /// status of its response counts.
+    #[must_use]
+    pub fn settings_check(&self) -> Option<Request> {
+        match self.dialect {
+            Dialect::VictoriaLogs | Dialect::Loki => None,
+            Dialect::Elasticsearch => Some(elasticsearch::time_field_check(self)),
+        }
+    }
+
     /// Decodes the response to [`Operation::Counts`].
     ///
     /// # Errors

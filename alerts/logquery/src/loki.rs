@@ -2,7 +2,10 @@
 //!
 //! Its API has no parameter for a scope, so the matchers are added to each stream selector.
 
+use std::sync::LazyLock;
+
 use model::WallTime;
+use regex::Regex;
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
@@ -18,6 +21,13 @@ const NANOS_PER_MILLI: i64 = 1_000_000;
 const MAX_FIELD_BYTES: usize = 16 << 10;
 /// The default of Loki's `max_entries_limit_per_query`, which is more than we request.
 const MAX_LINES: usize = 5_000;
+
+/// The parts of a range aggregation's argument that a log query does not have: the range with its offset, and `unwrap`.
+static SAMPLING: LazyLock<Regex> = LazyLock::new(|| {
+    let pattern = r"(?ix) \[ [^\]]* \] ( \s* offset \s+ -?[\w.]+ )?
+        | \| \s* unwrap \s+ \w+ ( \s* \( [^)]* \) )?";
+    Regex::new(pattern).expect("the pattern is valid")
+});
 
 pub(crate) fn check_rule(query: &str, is_scoped: bool) -> Result<(), Error> {
     let scanned = Scanned::new(query);
@@ -96,14 +106,17 @@ fn label(field: &str) -> String {
     field.replace(|c: char| !c.is_ascii_alphanumeric(), "_")
 }
 
-/// Takes the first log query, which in a ratio is that of the errors.
+/// Takes the first log query, which in a ratio is that of the errors. Filters may also follow its range and `unwrap`.
 pub(crate) fn counted_lines(query: &str, groups: Vec<Filter>) -> Option<Selection> {
     let scanned = Scanned::new(query);
     let start = scanned.code.find('{')?;
-    let end = scanned.top_level(start).find(|at| {
-        scanned.code[*at..].starts_with(['[', ')']) || scanned.pipe_at(*at) == Some("unwrap")
-    })?;
-    Some(Selection { query: scanned.text[start..end].trim().to_owned(), groups })
+    let end = scanned.top_level(start).find(|at| scanned.code[*at..].starts_with(')'))?;
+    let mut lines = scanned.text[start..end].to_owned();
+    let parts: Vec<_> = SAMPLING.find_iter(&scanned.code[start..end]).collect();
+    for part in parts.iter().rev() {
+        lines.replace_range(part.range(), "");
+    }
+    Some(Selection { query: lines.trim().to_owned(), groups })
 }
 
 pub(crate) fn lines(body: &[u8]) -> Result<Vec<Line>, Error> {

@@ -77,6 +77,16 @@ fn the_lines_of_a_rule_are_its_query_without_the_aggregation() {
         ),
         (Loki, r#"sum by (app) (rate({a="["} | (b>1) [5m])) > 1"#, r#"{a="["} | (b>1)"#, "app"),
         (Loki, r#"max_over_time({a="b"} | json | unwrap c [5m])"#, r#"{a="b"} | json"#, "app"),
+        (Loki, r#"rate({a="b"}[5m] |= "[c]") / rate({d="e"}[5m])"#, r#"{a="b"} |= "[c]""#, "app"),
+        (Loki, r#"rate({a="b"}[5m] offset 1h30m != "ä")"#, r#"{a="b"} != "ä""#, "app"),
+        (Loki, r#"rate(({a="b"} |= "c")[5m])"#, r#"{a="b"} |= "c""#, "app"),
+        (Loki, r#"rate({a="b"}[5m]| unwrap bytes(c) | d="e")"#, r#"{a="b"} | d="e""#, "app"),
+        (
+            VictoriaLogs,
+            "_time:5m | stats by (app) count() n, count() if (a (b or c)) e, sum(d) IF(f) | copy if (g)",
+            "* | filter (a (b or c)) or (f)",
+            "app",
+        ),
         (Elasticsearch, "a || b | count by (app.keyword, c) over 5m > 1", "a || b", "app.keyword"),
     ] {
         let labels = BTreeMap::from([("app".to_owned(), ["x".to_owned()].into())]);
@@ -116,6 +126,19 @@ fn an_elasticsearch_rule_compares_its_count() {
     {
         assert!(Elasticsearch.check_rule(invalid, false).is_err(), "{invalid}");
     }
+}
+
+#[test]
+fn only_the_check_of_the_settings_needs_a_mapping_of_the_time_field() {
+    let needs_mapping = |request: Request| {
+        request.body.contains(r#""sort""#) && !request.body.contains("unmapped_type")
+    };
+    with_search(Elasticsearch, "* | count", |search| {
+        for operation in [Operation::Counts, Operation::Lines(1), Operation::Volume(MINUTE)] {
+            assert!(!needs_mapping(search.request(operation).unwrap()), "{operation:?}");
+        }
+        assert!(needs_mapping(search.settings_check().unwrap()));
+    });
 }
 
 #[test]

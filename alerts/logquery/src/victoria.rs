@@ -29,6 +29,10 @@ static WINDOW: LazyLock<Regex> = LazyLock::new(|| {
         .expect("the pattern is valid")
 });
 
+/// The start of a condition of a `stats` function, as in `count() if (error)`.
+static CONDITION: LazyLock<Regex> =
+    LazyLock::new(|| Regex::new(r"(?i)\bif\s*\(").expect("the pattern is valid"));
+
 pub(crate) fn check_rule(query: &str, is_scoped: bool) -> Result<(), Error> {
     if !Scanned::new(query).code.contains('|') {
         let example = "error | stats count() as errors | filter errors:>10";
@@ -108,14 +112,32 @@ fn end_of_lines(scanned: &Scanned) -> usize {
 pub(crate) fn counted_lines(query: &str, mut groups: Vec<Filter>) -> Selection {
     let scanned = Scanned::new(query);
     let end = end_of_lines(&scanned);
-    let mut lines = scanned.text[..end].to_owned();
+    let mut selection = scanned.text[..end].trim().to_owned();
+    let conditions = stats_conditions(&scanned, end);
+    if !conditions.is_empty() {
+        selection += &format!(" | filter {}", conditions.join(" or "));
+    }
     // The rule's window would hide all but the end of an incident.
-    let windows: Vec<_> = WINDOW.find_iter(&scanned.code[..end]).collect();
+    let Scanned { text: mut lines, code } = Scanned::new(&selection);
+    let windows: Vec<_> = WINDOW.find_iter(&code).collect();
     for window in windows.iter().rev() {
         lines.replace_range(window.range(), "*");
     }
     groups.retain(|group| scanned.text[end..].contains(&group.field));
-    Selection { query: lines.trim().to_owned(), groups }
+    Selection { query: lines, groups }
+}
+
+/// Returns the conditions of the `stats` pipe at `start`, in their parentheses. A function without one is usually the
+/// total of a ratio, so it adds no lines.
+fn stats_conditions(scanned: &Scanned, start: usize) -> Vec<&str> {
+    let next_pipe = scanned.top_level(start).skip(1).find(|at| scanned.pipe_at(*at).is_some());
+    let pipe = &scanned.code[start..next_pipe.unwrap_or(scanned.code.len())];
+    let in_parentheses = |found: regex::Match<'_>| {
+        let open = start + found.end() - 1;
+        let after = scanned.top_level(open).nth(1).unwrap_or(scanned.code.len());
+        &scanned.text[open..after]
+    };
+    CONDITION.find_iter(pipe).map(in_parentheses).collect()
 }
 
 pub(crate) fn counts(body: &[u8]) -> Result<Vec<Count>, Error> {

@@ -119,6 +119,7 @@ impl Dispatcher {
         if overdue.is_none() {
             let mut notification = self.attempt((&slot, &group), channel, &mut delivery, now);
             if let Some(notification) = &mut notification {
+                notification.route_labels = config.routing.route_labels(group.route);
                 self.confine_notification(notification, (&group, channel), config, now);
             }
             notifications.extend(notification);
@@ -192,6 +193,7 @@ impl Dispatcher {
             group_id: group.id.clone(),
             group_key: group.key.clone(),
             group_labels: group.labels.clone(),
+            route_labels: Labels::new(),
             alerts,
             secret: self.secret_of(group),
             is_open: has_unlisted || !firing.is_empty(),

@@ -196,6 +196,7 @@ impl Dispatcher {
             group_id: group.id.clone(),
             group_key: group.key.clone(),
             group_labels: group.labels.clone(),
+            route_labels: config.routing.route_labels(group.route),
             alerts: alerts.take(limit).collect(),
             secret: String::new(),
             is_open: true,

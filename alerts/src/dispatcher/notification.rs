@@ -21,6 +21,9 @@ pub struct Notification {
     pub group_key: String,
     /// See [`Group::labels`].
     pub group_labels: Labels,
+    /// The `labels` of the group's route. They are templates until the sender has rendered them.
+    #[serde(default, skip_serializing_if = "Labels::is_empty")]
+    pub route_labels: Labels,
     /// Firing alerts, most urgent first, followed by resolved alerts.
     pub alerts: Vec<(Fingerprint, Alert)>,
     /// Secret that allows its holder to acknowledge the group.
@@ -111,6 +114,7 @@ impl Notification {
             group_id: id.to_owned(),
             group_key: id.to_owned(),
             group_labels: alert.labels.clone(),
+            route_labels: Labels::new(),
             is_open: alert.is_firing(),
             alerts: vec![(Fingerprint::of(&alert.labels), alert)],
             secret: String::new(),

@@ -12,6 +12,14 @@ use crate::format_labels;
 pub struct Findings {
     /// The likely causes, with their evidence.
     pub likely_causes: Vec<String>,
+    /// The recorded changes of its resources and their dependencies.
+    pub related_changes: Vec<String>,
+    /// The other changes of the same period.
+    pub other_changes: Vec<String>,
+    /// Earlier incidents that resemble it, by number.
+    pub similar: Vec<(u64, String)>,
+    /// The reasons why causes or changes may be missing.
+    pub caveats: Vec<String>,
     /// Names of objectives, each with the fraction of its error budget that the incident spent.
     pub budget_spent: Vec<(String, f64)>,
     /// Recommendations for the incident's resources.
@@ -49,8 +57,12 @@ impl Incident {
         let earlier = similar.iter().map(|one| {
             format!("{} at {}, for {}: {}", one.id, one.started, one.duration(now), one.title)
         });
-        let sections: [(&str, Vec<String>); 8] = [
+        let resembling =
+            findings.similar.iter().filter(|(id, _)| similar.iter().all(|one| one.id != *id));
+        let sections: [(&str, Vec<String>); 12] = [
             ("Likely cause", causes.cloned().collect()),
+            ("Related changes", findings.related_changes.clone()),
+            ("Other changes", findings.other_changes.clone()),
             ("Error budget spent", budgets.collect()),
             ("Follow-ups", notes(true).chain(recommended).collect()),
             ("Notes", notes(false).collect()),
@@ -58,6 +70,8 @@ impl Incident {
             ("Alerts", self.alerts.iter().map(|alert| format_labels(&alert.labels)).collect()),
             ("Affected", self.affected.iter().map(|id| findings.name_of(id)).chain(more).collect()),
             ("Earlier incidents of this cause", earlier.collect()),
+            ("Similar incidents", resembling.map(|(_, line)| line.clone()).collect()),
+            ("Limits of the analysis", findings.caveats.clone()),
         ];
         for (heading, lines) in sections {
             if !lines.is_empty() {

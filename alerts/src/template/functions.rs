@@ -40,7 +40,7 @@ const NUMBER_FUNCTIONS: [(&str, NumberFunction); 7] = [
     ("toDuration", time::duration),
 ];
 
-const OTHER_FUNCTIONS: [(&str, Function); 27] = [
+const OTHER_FUNCTIONS: [(&str, Function); 28] = [
     (GET, methods::get),
     (BOUND, bound),
     (PRINT, |all| match argument(all, 0)? {
@@ -88,6 +88,11 @@ const OTHER_FUNCTIONS: [(&str, Function); 27] = [
         Ok(Value::Float(crate::parse_duration(&json!(span)).map_err(exec_error)?.0 as f64 / sign))
     }),
     ("externalURL", |_| Ok(RUN.with_borrow(|run| Value::from(&*run.external_url)))),
+    ("routeLabels", |all| {
+        let name = text(all, 0)?;
+        Ok(RUN
+            .with_borrow(|run| Value::from(run.route_labels.get(name).map_or("", String::as_str))))
+    }),
     ("pathPrefix", |_| Ok("".into())),
     ("query", query),
     ("first", |all| {

@@ -46,6 +46,13 @@ impl AdminProof {
         }
     }
 
+    /// Returns false for a local user who has been deleted or disabled, whatever the role.
+    pub(crate) fn has_same_holder(&self, shards: &Shards) -> bool {
+        let Self::User { name, session } = self else { return true };
+        let user = USERS.get(shards, name);
+        user.is_some_and(|it| !it.is_disabled && session.starts_with(&it.generation))
+    }
+
     /// Returns true if its holder is still an admin without a selector.
     pub(crate) fn holds(&self, shards: &Shards) -> bool {
         match self {

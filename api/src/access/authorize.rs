@@ -9,6 +9,7 @@ use axum::{
     middleware::Next,
     response::{IntoResponse, Response},
 };
+use base64::{Engine, engine::general_purpose::STANDARD};
 use model::{access::Role, selector::Selector};
 use store::auth_switch::{self, AuthSwitch};
 
@@ -170,7 +171,11 @@ async fn identify(
     {
         return Ok(Some(identity));
     }
-    let text = bearer?.or_else(|| cookie(headers, Cookie::Session.name(api)));
+    let password = basic_token(headers);
+    let text = match bearer {
+        Ok(bearer) => bearer.or_else(|| cookie(headers, Cookie::Session.name(api))),
+        Err(error) => Some(password.as_deref().ok_or(error)?),
+    };
     let Some(text) = text else { return Ok(None) };
     let people = api.hooks().access.as_ref().and_then(|access| access.oidc.as_ref());
     // Cluster tokens contain no dot; a provider's JWTs contain two (RFC 7519).
@@ -190,8 +195,8 @@ async fn identify(
     Ok(Some((principal, token_details::grants(api.shards(), &token))))
 }
 
-/// Returns the bearer token from the `Authorization` header, if there is one.
-pub(super) fn credentials(headers: &HeaderMap) -> Result<Option<&str>, ApiError> {
+/// Returns the scheme and the value of the `Authorization` header, if there is one. Both are empty if it is malformed.
+fn authorization(headers: &HeaderMap) -> Result<Option<(&str, &str)>, ApiError> {
     let mut lines = headers.get_all(AUTHORIZATION).iter();
     let Some(line) = lines.next() else { return Ok(None) };
     if lines.next().is_some() {
@@ -199,10 +204,33 @@ pub(super) fn credentials(headers: &HeaderMap) -> Result<Option<&str>, ApiError>
     }
     let text = line.to_str().ok().filter(|text| text.len() <= MAX_CREDENTIAL_BYTES);
     let (scheme, rest) = text.and_then(|text| text.trim().split_once(' ')).unwrap_or_default();
-    if scheme.eq_ignore_ascii_case("bearer") {
-        return Ok(Some(rest.trim()));
+    Ok(Some((scheme, rest.trim())))
+}
+
+/// Returns the bearer token from the `Authorization` header, if there is one.
+pub(super) fn credentials(headers: &HeaderMap) -> Result<Option<&str>, ApiError> {
+    match authorization(headers)? {
+        None => Ok(None),
+        Some((scheme, token)) if scheme.eq_ignore_ascii_case("bearer") => Ok(Some(token)),
+        Some(_) => Err(unauthenticated(
+            "expected `Authorization: Bearer` and a token, or Basic authentication with a token as the password",
+        )),
     }
-    Err(unauthenticated("expected `Authorization: Bearer` and a token"))
+}
+
+/// Returns the password of Basic authentication (RFC 7617) if it looks like a cluster token. The user name is ignored.
+/// A user's password is never accepted here, which would bypass the limits on sign-ins.
+fn basic_token(headers: &HeaderMap) -> Option<String> {
+    let (scheme, encoded) = authorization(headers).ok().flatten()?;
+    if !scheme.eq_ignore_ascii_case("basic") {
+        return None;
+    }
+    let decoded = STANDARD.decode(encoded).ok()?;
+    let decoded = String::from_utf8_lossy(&decoded);
+    let (_user, password) = decoded.split_once(':')?;
+    // A password that was read from a file may end in a line break.
+    let password = password.trim();
+    password.starts_with(token::PREFIX).then(|| password.to_owned())
 }
 
 /// Returns the value of the cookie named `wanted`.
@@ -216,6 +244,9 @@ pub(super) fn cookie<'a>(headers: &'a HeaderMap, wanted: &str) -> Option<&'a str
 }
 
 /// Builds a 401 error with a `WWW-Authenticate` challenge (RFC 9110, section 15.5.2).
+///
+/// It never offers `Basic`: a browser would show its own sign-in box, and then add the credentials to requests that
+/// other sites cause.
 pub(super) fn unauthenticated(reason: impl Into<String>) -> ApiError {
     let challenge = [(WWW_AUTHENTICATE, HeaderValue::from_static("Bearer realm=\"bellwether\""))];
     ApiError::new(Kind::Unauthenticated, reason).with_headers(challenge.into_iter().collect())

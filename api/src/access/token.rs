@@ -10,7 +10,7 @@ use subtle::ConstantTimeEq;
 use super::session;
 use crate::error::{ApiError, Kind};
 
-const PREFIX: &str = "bw";
+pub(super) const PREFIX: &str = "bw";
 /// Sizes of the public id and of the secret, in bytes. The secret is as long as its digest.
 const ID_BYTES: usize = 6;
 const SECRET_BYTES: usize = 32;

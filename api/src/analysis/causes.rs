@@ -43,15 +43,9 @@ pub(crate) async fn get_causes(
     Ok((stamp, Json(run(&api, request).await?)).into_response())
 }
 
-/// Describes the likely causes of an incident. There are none if the analysis fails.
-pub(crate) async fn likely_causes(api: &ApiState, incident: u64) -> Vec<String> {
-    let found = async { run(api, for_incident(api, incident).await?).await };
-    let Ok(view) = Box::pin(found).await else { return Vec::new() };
-    let lines = view.suspects.iter().map(|suspect| {
-        let name = view.names.get(&suspect.resource_id).unwrap_or(&suspect.resource_id);
-        format!("{name}: {}", suspect.summary)
-    });
-    lines.collect()
+/// Returns the analysis that the page of an incident shows.
+pub(crate) async fn of_incident(api: &ApiState, incident: u64) -> Result<CausesView, ApiError> {
+    run(api, for_incident(api, incident).await?).await
 }
 
 async fn for_incident(api: &ApiState, id: u64) -> Result<Request, ApiError> {

@@ -2,6 +2,7 @@
 //!
 //! Invariant: a caller with a selector sees only recommendations for its own resources.
 
+mod savings;
 mod view;
 mod waste;
 
@@ -13,10 +14,12 @@ use model::ResourceId;
 
 use crate::{
     access::RequestContext,
+    actions::applied_runs,
     error::ApiError,
     query::{Query, number, text},
     state::ApiState,
 };
+use savings::Prices;
 use view::recommendation_view;
 
 const KINDS: [&str; 4] = ["failure", "requests", "size", "waste"];
@@ -47,12 +50,21 @@ pub(crate) async fn list_recommendations(
     let (waste, mut warnings) =
         if filter.has_kind("waste") { waste::list(&api).await } else { Default::default() };
     warnings.extend(latest.warning);
-    let all = latest.items.into_iter().map(recommendation_view).chain(waste);
+    let mut prices = Prices::default();
+    if filter.has_kind("requests") && !latest.footprints.is_empty() {
+        match Prices::read(&api).await {
+            Ok(found) => prices = found,
+            Err(error) => warnings.push(format!("requests have no prices: {}", error.detail())),
+        }
+    }
+    let applied = filter.is_empty().then(|| applied_runs(&api));
+    let applied = applied.and_then(|runs| prices.of_runs(&runs, &latest.footprints));
+    let all = latest.items.into_iter().map(|one| recommendation_view(one, &prices)).chain(waste);
     let mut all: Vec<_> = all.filter(|one| filter.matches(one) && is_visible(&api, one)).collect();
     all.sort_by_key(|one| (one.severity != "warning", one.finding == "not_enough_data"));
     let (computed_at, total) = (latest.computed_at.map(|time| time.to_string()), all.len());
     all.truncate(limit as usize);
-    Ok(Json(RecommendationListView { computed_at, recommendations: all, total, warnings }))
+    Ok(Json(RecommendationListView { computed_at, recommendations: all, total, warnings, applied }))
 }
 
 fn is_visible(api: &ApiState, one: &RecommendationView) -> bool {
@@ -85,6 +97,13 @@ impl Filter {
             namespace: query.take("namespace", name),
             resource_id: query.take("resource_id", str::parse::<ResourceId>).map(String::from),
         }
+    }
+
+    fn is_empty(&self) -> bool {
+        self.kinds.is_none()
+            && self.cluster.is_none()
+            && self.namespace.is_none()
+            && self.resource_id.is_none()
     }
 
     fn has_kind(&self, kind: &str) -> bool {

@@ -28,6 +28,9 @@ pub(super) struct Approval {
     pub(super) summary: String,
     pub(super) details: Vec<String>,
     pub(super) requester: Admin,
+    /// True if the requester was no admin, which is possible for objects. Version 0.4.0 does not store this.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_from_operator: bool,
     pub(super) requested_at: WallTime,
     pub(super) expires_at: WallTime,
     pub(super) approved_by: Option<Admin>,
@@ -63,7 +66,11 @@ impl Approval {
         let has_lapsed = self.config_version.is_some_and(|base| base < shards.config_number());
         // Only a local user's name can pass to someone else.
         let proof = &self.requester.proof;
-        let has_requester = !matches!(proof, AdminProof::User { .. }) || proof.holds(shards);
+        let has_requester = if self.is_from_operator {
+            proof.has_same_holder(shards)
+        } else {
+            !matches!(proof, AdminProof::User { .. }) || proof.holds(shards)
+        };
         has_requester && self.used_by.is_none() && shards.now() < self.expires_at && !has_lapsed
     }
 

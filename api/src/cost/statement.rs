@@ -2,7 +2,10 @@
 //!
 //! Invariant: a team's rows are selected after the split and the rounding, so they equal those that an admin sees.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use api_types::{
     cost::{Statement, is_provisional},
@@ -26,11 +29,14 @@ use super::{MAX_CONCURRENT_SOURCES, share, visible_part};
 use crate::{
     access::{Caller, RequestContext},
     error::{ApiError, Kind},
+    headers::Stamp,
     query::Query,
     sources,
     state::ApiState,
 };
 
+/// The days after which a bill normally has a complete day of a new month.
+const BILLING_DELAY_DAYS: i32 = 3;
 const NO_BILL: &str = "no source reads billing data; set `cost` on a cloud source";
 const NO_SHARE: &str = "no bill belongs to your selector; it must match the labels of a cloud source with `cost`, or \
                         select only by that source's `cost.owner_tag`";
@@ -68,16 +74,7 @@ pub(crate) async fn get_cost_statement(
         let detail = format!("the month must begin within the last {RETENTION_DAYS} days");
         return Err(ApiError::new(Kind::Unprocessable, detail));
     }
-    let unscoped = api.with_caller(Caller::default());
-    let (stamp, rows) = sources::declared(&unscoped, Consistency::Linearizable, false).await?;
-    let specs: Vec<_> = rows.iter().map(|row| Arc::clone(&row.resource.spec)).collect();
-    let clusters = specs.iter().filter(|one| is_cluster(one)).map(|one| one.name.clone()).collect();
-    let shards = api.shards().clone();
-    shards.meta_barrier().await?;
-    let aborted = |_: JoinError| ApiError::new(Kind::Internal, "cannot compute the statement");
-    let month =
-        spawn_blocking(move || Month::read(&shards, first, clusters)).await.map_err(aborted)?;
-    let bills = read_bills(&api, specs, &month.query()).await?;
+    let (stamp, month, bills) = read_month(&api, first).await?;
     let statement =
         spawn_blocking(move || build(&api, first, &month, &bills)).await.map_err(aborted)?;
     if is_csv == Some(true) {
@@ -86,6 +83,33 @@ pub(crate) async fn get_cost_statement(
         );
     }
     Ok((stamp, Json(statement)).into_response())
+}
+
+/// Returns the daily cost of each cluster by currency, from the bills in which the caller can have a share.
+pub(crate) async fn cluster_costs(
+    api: &ApiState,
+) -> Result<BTreeMap<String, BTreeMap<String, f64>>, ApiError> {
+    let first = Day::of(api.shards().now()).plus(-BILLING_DELAY_DAYS).first_of_month();
+    let (_, month, bills) = read_month(api, first).await?;
+    let reports: Vec<_> = bills.iter().map(|bill| &bill.report).collect();
+    Ok(month.daily_costs(&reports))
+}
+
+async fn read_month(api: &ApiState, first: Day) -> Result<(Stamp, Month, Vec<Bill>), ApiError> {
+    let unscoped = api.with_caller(Caller::default());
+    let (stamp, rows) = sources::declared(&unscoped, Consistency::Linearizable, false).await?;
+    let specs: Vec<_> = rows.iter().map(|row| Arc::clone(&row.resource.spec)).collect();
+    let clusters = specs.iter().filter(|one| is_cluster(one)).map(|one| one.name.clone()).collect();
+    let shards = api.shards().clone();
+    shards.meta_barrier().await?;
+    let month =
+        spawn_blocking(move || Month::read(&shards, first, clusters)).await.map_err(aborted)?;
+    let bills = read_bills(api, specs, &month.query()).await?;
+    Ok((stamp, month, bills))
+}
+
+fn aborted(_: JoinError) -> ApiError {
+    ApiError::new(Kind::Internal, "cannot compute the statement")
 }
 
 /// Reads the bills in which the caller can have a share. Fails if one is missing, since the sum would be wrong.

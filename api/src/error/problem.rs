@@ -7,7 +7,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 
-use super::{ApiError, Kind};
+use super::{ApiError, ErrorFormat, Kind};
 
 const CONTENT: HeaderValue = HeaderValue::from_static("application/problem+json");
 
@@ -35,6 +35,11 @@ pub(crate) fn render(mut response: Response, request_id: &str) -> Response {
 fn with_body(response: Response, error: &ApiError, request_id: &str) -> Response {
     let (mut parts, _) = response.into_parts();
     let (status, inner) = (parts.status, &error.0);
+    if let Some(format) = parts.extensions.get::<ErrorFormat>().copied() {
+        let (fresh, body) = format.body(status, &inner.detail).into_parts();
+        parts.headers.extend(fresh.headers);
+        return Response::from_parts(parts, body);
+    }
     let view = ProblemView {
         r#type: inner.kind.uri(),
         title: inner.kind.title().to_owned(),

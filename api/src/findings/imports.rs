@@ -53,7 +53,8 @@ async fn list_imports(
 
 /// Imports a Trivy report or a state, for the resources in the caller's scope.
 ///
-/// It replaces that scope's import of the same build or state, so a retry is safe.
+/// It replaces that scope's import of the same state, or of the same build with results for the same rules, so a retry
+/// is safe.
 #[utoipa::path(
     post, path = "/api/v1/findings/imports", tag = "analysis", operation_id = "createFindingImport",
     request_body = NewFindingImport,

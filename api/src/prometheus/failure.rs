@@ -8,7 +8,7 @@ use axum::{
 use history::Unavailable;
 use serde_json::json;
 
-use crate::error::{ApiError, KeepErrorBody};
+use crate::error::{ApiError, KeepErrorBody, prometheus_error_type};
 
 #[derive(Debug)]
 pub(super) struct PrometheusError {
@@ -69,8 +69,7 @@ impl From<Unavailable> for PrometheusError {
 impl From<ApiError> for PrometheusError {
     fn from(error: ApiError) -> Self {
         let status = error.kind().status();
-        let kind = if status.is_server_error() { "unavailable" } else { "bad_data" };
-        Self { status, kind, error: error.detail().to_owned() }
+        Self { status, kind: prometheus_error_type(status), error: error.detail().to_owned() }
     }
 }
 

@@ -14,7 +14,9 @@ use promql::{Query, QueryValue, Steps};
 use serde_json::{Value, json};
 use series::{Labels, is_stale};
 
-use super::{Params, PrometheusError, history, json, query_as_caller, run_query};
+use super::{
+    Params, PrometheusError, history, json, query_as_caller, run_query, server::external_labels,
+};
 use crate::{access::RequestContext, state::ApiState};
 
 const MAX_STEPS: i64 = 11_000;
@@ -138,14 +140,34 @@ pub(super) async fn exemplars(
     }).await
 }
 
-/// Returns the latest float sample of each matching series, for another server to scrape.
+/// Validates a query, and returns it in the layout in which it was written.
+pub(super) async fn format(
+    RequestContext(api): RequestContext,
+    params: Params,
+) -> Result<Response, PrometheusError> {
+    // The parser needs the large stack of a query thread.
+    run_query(&api, params, |params, _, _| {
+        let query = parsed(params)?;
+        Ok(Value::from(query.text().trim()).to_string())
+    })
+    .await
+}
+
+/// Returns the latest float sample of each matching series, for another server to scrape. A series gets the external
+/// labels that it does not have.
 pub(super) async fn federate(
     RequestContext(api): RequestContext,
     params: Params,
 ) -> Result<Response, PrometheusError> {
+    let external = external_labels(&api);
     let page = query_as_caller(&api, history::QUERY_TIMEOUT, move |context| {
         let mut page = String::new();
-        for ((name, labels), (time, value)) in newest(&params, &context)? {
+        for ((name, mut labels), (time, value)) in newest(&params, &context)? {
+            for (label, text) in &external {
+                if labels.get(label).is_empty() {
+                    labels = labels.with(label, text);
+                }
+            }
             let family = format!("# TYPE {name} untyped\n");
             let is_plain =
                 name.chars().all(|found| found.is_ascii_alphanumeric() || "_:".contains(found));

@@ -4,10 +4,11 @@ use axum::{
     Json,
     response::{IntoResponse, Response},
 };
+use history::TargetState;
 use model::WallTime;
 use promql::{Query, QueryValue, Steps};
 use serde_json::{Value, json};
-use series::NAME;
+use series::{NAME, Scope};
 
 use super::{Params, PrometheusError, history, json, run_query};
 use crate::access::RequestContext;
@@ -32,6 +33,11 @@ pub(super) async fn build() -> Response {
     )
 }
 
+/// Returns true if the target's job or its labels are within the scope.
+pub(super) fn is_visible(target: &TargetState, scope: &Scope) -> bool {
+    scope.contains(&target.scope) || scope.includes(|name| target.labels.get(name))
+}
+
 /// Lists scrape targets. Health comes from the `up` series, which also covers targets that other nodes scrape.
 pub(super) async fn targets(
     RequestContext(api): RequestContext,
@@ -42,7 +48,7 @@ pub(super) async fn targets(
         let found = promql::evaluate(context.store, &Query::parse("up")?, Steps::at(params.now), &context.bounds)?;
         let ups = if let QueryValue::Vector(all) = found.value { all } else { Vec::new() };
         let ups: std::collections::HashMap<_, _> = ups.into_iter().map(|up| (up.labels.with(NAME, ""), up.samples.values == [1.0])).collect();
-        let own = targets.iter().filter(|target| context.bounds.scope.contains(&target.scope) || context.bounds.scope.includes(|name| target.labels.get(name)));
+        let own = targets.iter().filter(|target| is_visible(target, &context.bounds.scope));
         let displayed = own.map(|target| {
             let up = ups.get(&target.labels).filter(|_| !target.is_unmonitored).map_or("unknown", |is_up| if *is_up { "up" } else { "down" });
             json!({"scrapePool": target.job, "scrapeUrl": target.url, "labels": json::labels(&target.labels), "health": up,

@@ -1,18 +1,21 @@
-//! `GET /api/v1/dashboard/metrics/{id}`: the metric history of one resource.
+//! `GET /api/v1/dashboard/metrics/{id}`: the metric history of one resource, or of an infrastructure's resources.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
-use api_types::resources::metrics::SeriesView;
+use api_types::resources::metrics::{MemberSeriesView, SeriesView};
 use axum::{
     Json,
     response::{IntoResponse, Response},
 };
 use history::{ITEM, PREFIX, QueryContext, scope_for};
-use model::{Millis, Resource, ResourceId};
+use model::{Millis, Resource, ResourceId, infrastructure};
 use promql::{QueryValue, Steps};
 use utoipa::IntoParams;
 
-use super::find;
+use super::{
+    find,
+    infrastructure_id::{Resolved, resolve},
+};
 use crate::{
     access::RequestContext,
     error::{ApiError, Kind},
@@ -24,6 +27,8 @@ use crate::{
 
 const HOUR: i64 = 3_600_000;
 const MAX_POINTS: i64 = 11_000;
+/// Each member of an infrastructure takes one query.
+const MAX_MEMBERS: usize = 32;
 /// Without a step: the longest range that returns raw samples, and the number of points for longer ranges.
 const RAW: (i64, i64) = (24 * HOUR, 1_000);
 
@@ -132,11 +137,52 @@ impl Span {
         let series = metrics.into_iter().map(|(name, points)| {
             (name, points.into_iter().map(|(time, value)| (seconds(time), value)).collect())
         });
-        Ok(SeriesView { resource_id: id.to_string(), series: series.collect(), warnings })
+        Ok(SeriesView {
+            resource_id: id.to_string(),
+            series: series.collect(),
+            warnings,
+            infrastructure_type: None,
+            members: Vec::new(),
+        })
+    }
+
+    /// Adds the type of an infrastructure, and the samples of its members.
+    async fn add_members(
+        &self,
+        api: &ApiState,
+        members: &[Arc<Resource>],
+        view: &mut SeriesView,
+    ) -> Result<(), ApiError> {
+        view.infrastructure_type = type_of(members);
+        for member in members.iter().take(MAX_MEMBERS) {
+            let SeriesView { resource_id, series, warnings, .. } = self.of(api, member).await?;
+            view.members.push(MemberSeriesView {
+                resource_id,
+                name: member.spec.name.clone(),
+                series,
+            });
+            for warning in warnings {
+                if !view.warnings.contains(&warning) {
+                    view.warnings.push(warning);
+                }
+            }
+        }
+        if members.len() > MAX_MEMBERS {
+            view.warnings.push(format!(
+                "only {MAX_MEMBERS} of {} members are included; request the others by their resource id",
+                members.len()
+            ));
+        }
+        Ok(())
     }
 }
 
-/// Returns the metric history of a resource.
+fn type_of(members: &[Arc<Resource>]) -> Option<String> {
+    let labelled = members.iter().map(|member| (member.id(), &member.spec.labels));
+    infrastructure::type_of(labelled).map(str::to_owned)
+}
+
+/// Returns the metric history of a resource, or of the resources that share an `infrastructure_id`.
 #[utoipa::path(
     get, path = "/api/v1/dashboard/metrics/{id}", tag = "resources", operation_id = "getResourceSeries",
     params(
@@ -153,8 +199,10 @@ pub(crate) async fn get_resource_series(
     let span = Span::read(&mut query);
     query.finish()?;
     let has_usage = |row: &model::Resource| row.state.metrics.cpu_usage_percent.is_some();
-    let id = super::infrastructure_id::resolve(&api, id, has_usage).await?;
+    let Resolved { id, members } = resolve(&api, id, has_usage).await?;
     // Use a stale read, so that charts also work while the shard has no leader.
     let (stamp, row) = find(&api, &id, raft::Consistency::Stale).await?;
-    Ok((stamp, Json(span.of(&api, &row.resource).await?)).into_response())
+    let mut view = span.of(&api, &row.resource).await?;
+    span.add_members(&api, &members, &mut view).await?;
+    Ok((stamp, Json(view)).into_response())
 }

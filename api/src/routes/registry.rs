@@ -3,6 +3,8 @@
 //! Invariants: a route is registered through its handler, so the OpenAPI document always matches the API. It cannot be
 //! registered without a call, so [`crate::access`] authorizes it.
 
+use std::collections::BTreeMap;
+
 use axum::{middleware, routing::MethodRouter};
 use model::access::Role;
 use serde_json::json;
@@ -13,6 +15,7 @@ use super::Class;
 use crate::{
     access::{Call, Requirement, audited_guard},
     docs::operations,
+    error::ErrorFormat,
     state::ApiState,
 };
 
@@ -24,6 +27,7 @@ const ACCESS: &str = "x-access";
 pub(crate) struct Routes {
     all: Vec<Route>,
     keeps_schemas: bool,
+    error_formats: BTreeMap<&'static str, ErrorFormat>,
 }
 
 struct Route {
@@ -40,12 +44,14 @@ enum Endpoint {
 impl Routes {
     /// Collects routes without their schemas. Each has its own copy of all that it refers to, which adds up to megabytes.
     pub(super) fn of(features: &[fn(&mut Self)]) -> Self {
-        Self { all: Vec::new(), keeps_schemas: false }.register(features)
+        Self { all: Vec::new(), keeps_schemas: false, error_formats: BTreeMap::new() }
+            .register(features)
     }
 
     /// Collects routes for the OpenAPI document.
     pub(super) fn with_schemas(features: &[fn(&mut Self)]) -> Self {
-        Self { all: Vec::new(), keeps_schemas: true }.register(features)
+        Self { all: Vec::new(), keeps_schemas: true, error_formats: BTreeMap::new() }
+            .register(features)
     }
 
     fn register(mut self, features: &[fn(&mut Self)]) -> Self {
@@ -72,6 +78,24 @@ impl Routes {
         methods: MethodRouter<ApiState>,
     ) {
         self.all.push(Route { class, call, endpoint: Endpoint::Undocumented { path, methods } });
+    }
+
+    /// Adds a route of an API that another project defines, with its own format for errors.
+    pub(crate) fn add_foreign(
+        &mut self,
+        format: ErrorFormat,
+        class: Class,
+        call: Call,
+        path: &'static str,
+        methods: MethodRouter<ApiState>,
+    ) {
+        self.error_formats.insert(path, format);
+        self.add_without_openapi(class, call, path, methods);
+    }
+
+    /// Returns the paths whose errors are not problem details.
+    pub(super) fn error_formats(&self) -> BTreeMap<&'static str, ErrorFormat> {
+        self.error_formats.clone()
     }
 
     pub(super) fn calls(&self) -> impl Iterator<Item = Call> {

@@ -5,6 +5,8 @@ mod approvals;
 mod audit;
 mod auth_switch;
 mod cost;
+mod foreign_clients;
+mod mcp;
 mod permissions;
 mod scope;
 mod tokens;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use serde::{Deserialize, Serialize, de::IgnoredAny};
+use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 /// A report to import, with either `trivy` or `resources`.
@@ -16,8 +16,22 @@ pub struct NewFindingImport {
     pub valid_for: Option<String>,
     /// The result of a vulnerability scan.
     pub trivy: Option<TrivyReport>,
+    /// The severities for which Trivy scanned all of the image's packages, which a report does not record. For the
+    /// others, the report can open findings, but closes none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub covers: Vec<ScanSeverity>,
     /// The cloud resources of a state.
     pub resources: Option<Vec<ManagedResource>>,
+}
+
+/// A severity of vulnerabilities that has a rule.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum ScanSeverity {
+    /// The rule `vulnerability-critical`.
+    Critical,
+    /// The rule `vulnerability-high`.
+    High,
 }
 
 /// The output of `trivy image --format json`. Other fields, such as matched secrets, are discarded.
@@ -70,10 +84,6 @@ pub struct TrivyResult {
     /// `os-pkgs` or `lang-pkgs` for a list of packages.
     #[serde(default)]
     pub class: String,
-    /// Present if Trivy has listed the packages.
-    #[serde(skip_serializing)]
-    #[schema(value_type = Option<Vec<Object>>)]
-    pub packages: Option<IgnoredAny>,
     /// Its vulnerabilities. Only critical and high ones are needed.
     pub vulnerabilities: Option<Vec<TrivyVulnerability>>,
 }
@@ -115,13 +125,6 @@ impl TrivyReport {
                 "the report has no Results for packages, so Trivy has scanned nothing".to_owned()
             );
         }
-        // A report does not name its scanners. Only `vuln` and `--list-all-pkgs` write results for packages.
-        if results.iter().all(|result| result.vulnerabilities.is_none())
-            && results.iter().any(|result| result.packages.is_some())
-        {
-            return Err("the report lists packages but no vulnerabilities, as it also does if Trivy has not looked \
-                        for any; scan with `--scanners vuln --list-all-pkgs=false`".to_owned());
-        }
         for found in results.iter_mut().filter_map(|result| result.vulnerabilities.as_mut()) {
             found.retain(|one| !matches!(one.severity.as_str(), "MEDIUM" | "LOW" | "UNKNOWN"));
             if let Some(odd) =
@@ -161,6 +164,9 @@ pub struct FindingImport {
     pub scope: String,
     /// The number of resources in a state; `null` for an image.
     pub resources: Option<usize>,
+    /// The severities for which a report was not stated to be complete, and so closes no findings.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub uncovered: Vec<ScanSeverity>,
     /// The time of the import.
     #[schema(format = DateTime)]
     pub imported_at: String,

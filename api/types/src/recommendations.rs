@@ -18,6 +18,20 @@ pub struct RecommendationListView {
     pub total: usize,
     /// The reasons why recommendations may be missing, such as a cloud source that did not respond.
     pub warnings: Vec<String>,
+    /// The saving of the recommendations that actions have applied. Absent if none has a price, or with a filter.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub applied: Option<AppliedSavingView>,
+}
+
+/// The sum of the retained runs that have changed the requests of Kubernetes workloads.
+#[derive(Serialize, Deserialize, ToSchema)]
+#[schema(as = AppliedSaving)]
+pub struct AppliedSavingView {
+    /// The number of runs.
+    pub runs: usize,
+    /// The estimated saving in 30 days, by currency, at today's rates and numbers of pods. Negative for an added cost.
+    pub saving_per_month: BTreeMap<String, f64>,
 }
 
 /// A recommended action and its evidence.
@@ -58,7 +72,8 @@ pub struct RecommendationView {
     /// The `kubectl patch` command that applies the patch, quoted for a POSIX shell.
     #[schema(required)]
     pub command: Option<String>,
-    /// For `waste`: the estimated saving in 30 days, by currency. Empty if the cost is unknown.
+    /// For `waste` and `requests`: the estimated saving in 30 days, by currency. Negative for an added cost, and empty if
+    /// the cost is unknown.
     pub saving_per_month: BTreeMap<String, f64>,
 }
 

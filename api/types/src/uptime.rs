@@ -137,6 +137,12 @@ pub struct SummaryView {
     /// Percentage of the resources with known uptime that meet the target; null if there are none.
     #[schema(required)]
     pub sla_compliance_percent: Option<f64>,
+    /// Uptime by the label `infrastructure_type`. Resources that share an `infrastructure_id` are one infrastructure.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub by_infrastructure_type: BTreeMap<String, UptimeView>,
+    /// Percentage of the infrastructures with known uptime that meet the target; absent if there are none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub infrastructure_sla_compliance_percent: Option<f64>,
     /// Number of times that a resource was CRITICAL.
     pub incident_count: usize,
     /// The 100 longest CRITICAL spans, newest first.
@@ -210,6 +216,9 @@ impl TimelineView {
 pub struct OverviewView {
     /// Number of resources by type.
     pub infrastructures_by_type: BTreeMap<String, usize>,
+    /// Number of infrastructures by the label `infrastructure_type`. Resources that share an `infrastructure_id` are one.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub by_infrastructure_type: BTreeMap<String, usize>,
     /// Uptime of all resources over the last 30 days; null if unknown.
     #[schema(required)]
     pub overall_uptime_percent: Option<f64>,
@@ -224,11 +233,13 @@ impl OverviewView {
     /// Builds the overview from the totals of all resources.
     pub fn of(
         infrastructures_by_type: BTreeMap<String, usize>,
+        by_infrastructure_type: BTreeMap<String, usize>,
         total: &UptimeTotals,
         active_alerts: usize,
     ) -> Self {
         Self {
             infrastructures_by_type,
+            by_infrastructure_type,
             overall_uptime_percent: percent(total.availability(0.0)),
             overall_coverage_percent: percent(total.coverage()),
             active_alerts,

@@ -183,9 +183,13 @@ fn summary_tables(response: &SummaryView) -> Vec<TableView> {
             )));
         }
     }
+    let platform = &response.by_infrastructure_type;
+    let infrastructures = (!platform.is_empty())
+        .then(|| totals_table("INFRASTRUCTURE", platform.iter().map(|(name, row)| (&**name, row))));
     let objectives = Some(objectives).filter(|_| !response.objectives.is_empty());
     [totals_table("TYPE", types.chain([("all", &response.overall)]))]
         .into_iter()
+        .chain(infrastructures)
         .chain(objectives)
         .collect()
 }

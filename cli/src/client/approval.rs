@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use api_types::approvals::{APPROVAL_HEADER, ApprovalListView, ApprovalState};
-use reqwest::{Method, RequestBuilder, Response};
+use reqwest::{Method, RequestBuilder, Response, StatusCode};
 use tokio::time::{Instant, sleep};
 
 use super::{Client, Query, REQUEST_TIMEOUT};
@@ -46,6 +46,12 @@ impl Client {
                 }
                 Err(error)
                     if is_temporary(&error) && responded_at.elapsed() < UNAVAILABLE_TIMEOUT => {}
+                Err(CliError::Api(response)) if response.status == StatusCode::FORBIDDEN => {
+                    return Err(CliError::Failed(format!(
+                        "nothing was changed: only admins can wait for an approval; run the command again once \
+                         approval {id} is approved"
+                    )));
+                }
                 Err(error) => return Err(error),
             }
         }

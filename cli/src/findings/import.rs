@@ -3,6 +3,7 @@
 //! Invariant: reports and states contain secrets, so only the compared fields are sent, and errors quote no values.
 //! Nothing is sent unless every file is valid.
 
+mod raw_state;
 mod state;
 #[cfg(test)]
 mod tests;
@@ -15,7 +16,9 @@ use std::{
     time::Duration,
 };
 
-use api_types::finding_imports::{FindingImport, FindingImportList, NewFindingImport, TrivyReport};
+use api_types::finding_imports::{
+    FindingImport, FindingImportList, NewFindingImport, ScanSeverity, TrivyReport,
+};
 use clap::Args;
 use model::Millis;
 use serde::{
@@ -40,17 +43,21 @@ const IMPORTS: [&str; 4] = ["api", "v1", "findings", "imports"];
 const MAX_FILE_MIB: u64 = 128;
 /// Three times the wait for a commit, so that an election does not fail a pipeline.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(30);
-const EXPECTED: &str = "expected the output of `trivy image --format json` or `tofu show -json`";
+const EXPECTED: &str =
+    "expected the output of `trivy image --format json` or `tofu show -json`, or a state file";
 
 /// `bellwether finding import`.
 #[derive(Debug, Args)]
 pub struct ImportArgs {
-    /// Output of `trivy image --format json`, `tofu show -json` or `terraform show -json`; - is standard input
+    /// Output of `trivy image --format json`, `tofu show -json` or `terraform show -json`, or a state file; - is standard input
     #[arg(value_name = "FILE", required_unless_present_any = ["list", "delete"])]
     files: Vec<PathBuf>,
     /// Name of the state, which its next import replaces (required); or the name under which the image runs
     #[arg(long)]
     name: Option<String>,
+    /// Severities for which Trivy scanned all packages, such as critical,high; without them, a report closes no findings
+    #[arg(long, value_name = "SEVERITIES", value_delimiter = ',', value_parser = severity, conflicts_with_all = ["list", "delete"])]
+    covers: Vec<ScanSeverity>,
     /// Time after which the results are stale [default: 30d]
     #[arg(long, value_name = "SPAN")]
     valid_for: Option<Millis>,
@@ -63,6 +70,12 @@ pub struct ImportArgs {
     /// Delete an import, by its ID from --list
     #[arg(long, value_name = "ID", conflicts_with_all = ["files", "name", "dry_run"])]
     delete: Option<String>,
+}
+
+/// Trivy's own `--severity` is in upper case.
+fn severity(text: &str) -> Result<ScanSeverity, String> {
+    serde_json::from_value(json!(text.trim().to_lowercase()))
+        .map_err(|_| "expected critical or high; other severities have no rule".to_owned())
 }
 
 /// The keys that identify a file's format.
@@ -106,6 +119,18 @@ async fn import(args: &ImportArgs, client: &Client, output: &Output) -> Result<(
             CliError::Failed(printable(&format!("cannot import {}: {error}", path.display())))
         })?;
         import.valid_for = args.valid_for.map(|span| span.to_string());
+        if import.trivy.is_none() && !args.covers.is_empty() {
+            let state = printable(&path.display().to_string());
+            return Err(CliError::Usage(format!(
+                "--covers applies to Trivy reports, but {state} is a state"
+            )));
+        }
+        if import.trivy.is_some() && args.covers.is_empty() {
+            note(
+                "this report closes no findings; if Trivy scanned all packages, add `--covers critical,high`",
+            );
+        }
+        import.covers.clone_from(&args.covers);
         bodies.push(json!(import));
     }
     let mut items: Vec<FindingImport> = Vec::new();
@@ -123,8 +148,11 @@ async fn import(args: &ImportArgs, client: &Client, output: &Output) -> Result<(
 fn show(list: &FindingImportList, output: &Output) -> Result<(), CliError> {
     let mut table = TableView::new(&["ID", "NAME", "CONTENT", "SCOPE", "IMPORTED", "EXPIRES"]);
     for one in &list.items {
-        let content =
-            one.resources.map_or_else(|| "image".to_owned(), |count| format!("state of {count}"));
+        let content = match one.resources {
+            Some(count) => format!("state of {count}"),
+            None if one.uncovered.is_empty() => "image".to_owned(),
+            None => "image, partial".to_owned(),
+        };
         let scope = if one.scope.is_empty() { "-" } else { one.scope.as_str() };
         table.row([
             one.id.as_str(),
@@ -173,16 +201,29 @@ fn reduce(bytes: Vec<u8>, name: Option<&str>) -> Result<NewFindingImport, String
             }
             report.reduce()?;
             let name = name.map(str::to_owned);
-            Ok(NewFindingImport { name, valid_for: None, trivy: Some(report), resources: None })
+            Ok(NewFindingImport {
+                name,
+                valid_for: None,
+                trivy: Some(report),
+                covers: Vec::new(),
+                resources: None,
+            })
         }
         Format { planned_values: Some(_), .. } => {
             Err("it is a plan; run `tofu show -json` without a plan file".to_owned())
         }
-        Format { lineage: Some(_), .. } => {
-            Err("it is a raw state file; convert it with `tofu show -json`".to_owned())
+        Format { lineage: Some(_), .. } => state::reduce(raw_state::resources(text)?, name),
+        // Terraform wrote 0.1 and 0.2 until its version 1.1.
+        Format { format_version: Some(version), .. }
+            if version.starts_with("0.") || version.starts_with("1.") =>
+        {
+            if version == "0.1" {
+                note("this format does not mark sensitive values; check the tags with --dry-run");
+            }
+            state::reduce(state::resources(text)?, name)
         }
-        Format { format_version: Some(version), .. } if version.starts_with("1.") => {
-            state::reduce(text, name)
+        Format { format_version: Some(_), .. } => {
+            Err("its `format_version` is not 0.x or 1.x; import the state file instead".to_owned())
         }
         _ => Err(EXPECTED.to_owned()),
     }
@@ -193,8 +234,17 @@ fn parse<T: DeserializeOwned>(text: &str) -> Result<T, String> {
         let place = format!("line {}, column {}", error.line(), error.column());
         match error.classify() {
             Category::Eof => format!("it is truncated at {place}; write it again"),
-            Category::Data => format!("a field is missing or invalid at {place}; {EXPECTED}"),
+            Category::Data => format!("{} at {place}; {EXPECTED}", describe(&error)),
             Category::Syntax | Category::Io => format!("it is not JSON at {place}; {EXPECTED}"),
         }
     })
+}
+
+/// Names a missing field. The parser's other messages quote values, which may be secret.
+fn describe(error: &serde_json::Error) -> String {
+    let message = error.to_string();
+    match message.strip_prefix("missing field `").and_then(|rest| rest.split_once('`')) {
+        Some((field, _)) => format!("the field `{field}` is missing"),
+        None => "a value has the wrong type".to_owned(),
+    }
 }

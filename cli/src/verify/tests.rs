@@ -54,6 +54,7 @@ impl History {
             faults: Vec::new(),
             ended_faults: Vec::new(),
             reason_code: None,
+            lifecycle: model::lifecycle::LifecycleOrigin::Derived,
             description: None,
         };
         let cluster =

@@ -26,7 +26,7 @@ use model::{
 };
 use parking_lot::Mutex;
 use reqwest::{
-    Client, Method, RequestBuilder, Response, StatusCode,
+    Client, Method, RequestBuilder, Response,
     header::{AUTHORIZATION, HOST, HeaderMap, HeaderName, HeaderValue, LOCATION},
 };
 use rustls::ClientConfig;
@@ -133,7 +133,7 @@ impl HttpAccess {
     #[must_use]
     pub fn has_proxy(&self) -> bool {
         self.proxy.is_some()
-            || matches!(&self.auth, Some(Auth::OAuth2(oauth2)) if oauth2.access.has_proxy())
+            || matches!(&self.auth, Some(Auth::OAuth2(oauth2)) if oauth2.has_proxy())
     }
 
     /// Sends requests only to the origins of the secret that the key at `pointer` names.
@@ -213,6 +213,20 @@ impl HttpAccess {
         request.await.map_err(|failure| failure.to_string())
     }
 
+    /// Sends a request from [`Self::request`]. If its OAuth 2.0 token is rejected, the next request gets a new one.
+    ///
+    /// # Errors
+    /// There is no response.
+    pub async fn send(&self, request: RequestBuilder) -> reqwest::Result<Response> {
+        let response = send(request).await?;
+        if let Some(Auth::OAuth2(oauth2)) = &self.auth
+            && OAuth2::is_rejection(response.status().as_u16())
+        {
+            oauth2.expire_token();
+        }
+        Ok(response)
+    }
+
     /// Sends a GET request and follows its redirects. Configured headers replace those in `defaults`.
     ///
     /// # Errors
@@ -225,12 +239,7 @@ impl HttpAccess {
             if may_have_credentials(&first, &url) {
                 request = self.authorize(request).await?;
             }
-            let response = send(request).await.map_err(Failure::of_request)?;
-            if let (Some(Auth::OAuth2(oauth2)), StatusCode::UNAUTHORIZED) =
-                (&self.auth, response.status())
-            {
-                oauth2.expire_token().await;
-            }
+            let response = self.send(request).await.map_err(Failure::of_request)?;
             match redirect(&response, &url).filter(|_| !self.no_redirects) {
                 Some(next) => url = next,
                 None => return Ok(response),
@@ -255,7 +264,10 @@ impl HttpAccess {
             Some(Auth::Token(scheme, token)) => {
                 format!("{scheme} {}", Secret::text(Some(token)).await?.trim())
             }
-            Some(Auth::OAuth2(oauth2)) => format!("Bearer {}", Box::pin(oauth2.token()).await?),
+            Some(Auth::OAuth2(oauth2)) => {
+                let token = Box::pin(oauth2.token(None)).await?;
+                format!("Bearer {}", token.value.expose())
+            }
         };
         Ok(request.header(AUTHORIZATION, header_value(&AUTHORIZATION, &token)?))
     }

@@ -9,6 +9,7 @@ use reqwest::header::{HeaderMap, HeaderName, HeaderValue};
 use crate::{
     Auth, HttpAccess, OAuth2, Secret,
     keys::{labels, url},
+    oauth2::request_params,
 };
 
 /// Gets a mapping, a key and the written value.
@@ -70,28 +71,27 @@ fn headers(table: &Table<'_>, files: &Files<'_>) -> Vec<(HeaderName, Secret)> {
     all
 }
 
-fn oauth2(table: &Table<'_>, files: &Files<'_>) -> Option<Auth> {
-    let scope = table.value::<Vec<String>>("scopes").join(" ");
-    let mut params = table.parse("endpoint_params", labels).unwrap_or_default();
-    params.entry("grant_type".to_owned()).or_insert_with(|| "client_credentials".to_owned());
-    if !scope.is_empty() {
-        params.entry("scope".to_owned()).or_insert(scope);
-    }
-    Some(Auth::OAuth2(Arc::new(OAuth2 {
+/// Decodes the keys of [`crate::keys::OAUTH2`].
+#[must_use]
+pub fn decode_oauth2(table: &Table<'_>, files: &Files<'_>) -> Option<OAuth2> {
+    let scopes: Vec<String> = table.value("scopes");
+    let params = table.parse("endpoint_params", labels).unwrap_or_default();
+    Some(OAuth2 {
         client_secret: secret(table, "client_secret", files),
-        params: params.into_iter().collect(),
+        params: request_params(params, &scopes),
         access: transport(table, files),
         token: tokio::sync::Mutex::default(),
         client_id: table.get("client_id")?,
         token_url: table.parse("token_url", url)?,
-    })))
+    })
 }
 
 fn auth(table: &Table<'_>, files: &Files<'_>) -> Option<Auth> {
     let (basic, authorization) = (table.section("basic_auth"), table.section("authorization"));
     let (user, password) = (secret(&basic, "username", files), secret(&basic, "password", files));
+    let oauth2 = table.table("oauth2").and_then(|one| decode_oauth2(&one, files));
     let all = [
-        table.table("oauth2").and_then(|one| oauth2(&one, files)),
+        oauth2.map(|client| Auth::OAuth2(Arc::new(client))),
         secret(table, "bearer_token", files).map(|token| Auth::Token("Bearer".into(), token)),
         secret(&authorization, "credentials", files)
             .map(|token| Auth::Token(authorization.value("type"), token)),
@@ -116,7 +116,9 @@ fn proxy(table: &Table<'_>) -> Option<Proxy> {
     }
 }
 
-fn tls_options(tls: &Table<'_>) -> TlsOptions {
+/// Decodes the keys of `tls_config` other than certificates.
+#[must_use]
+pub fn tls_options(tls: &Table<'_>) -> TlsOptions {
     let (min, max) = (text(tls, "min_version"), text(tls, "max_version"));
     let (no_tls12, no_tls13) =
         (min.is_some_and(|min| min == "TLS13"), max.as_ref().is_some_and(|max| max != "TLS13"));
@@ -132,6 +134,16 @@ fn tls_options(tls: &Table<'_>) -> TlsOptions {
     }
 }
 
+/// Decodes [`crate::keys::PROXY_CONNECT_HEADER`].
+#[must_use]
+pub fn proxy_headers(table: &Table<'_>) -> HeaderMap {
+    let written: BTreeMap<String, Vec<String>> = table.value("proxy_connect_header");
+    let all = written.iter().flat_map(|(name, values)| {
+        values.iter().filter_map(move |value| header(table, "proxy_connect_header", name, value))
+    });
+    all.collect()
+}
+
 /// Decodes the keys for TLS and proxies.
 fn transport(table: &Table<'_>, files: &Files<'_>) -> HttpAccess {
     let tls = table.section("tls_config");
@@ -139,16 +151,12 @@ fn transport(table: &Table<'_>, files: &Files<'_>) -> HttpAccess {
     if certificate.is_some() != key.is_some() {
         tls.reject("a client certificate needs both `cert_file` and `key_file`");
     }
-    let for_proxy: BTreeMap<String, Vec<String>> = table.value("proxy_connect_header");
-    let for_proxy = for_proxy.iter().flat_map(|(name, values)| {
-        values.iter().filter_map(move |value| header(table, "proxy_connect_header", name, value))
-    });
     HttpAccess {
         tls: tls_options(&tls),
         ca: secret(&tls, "ca", files),
         identity: certificate.zip(key),
         proxy: proxy(table),
-        proxy_headers: for_proxy.collect::<HeaderMap>(),
+        proxy_headers: proxy_headers(table),
         ..HttpAccess::default()
     }
 }

@@ -123,18 +123,19 @@ pub const TLS_CONFIG: Key = Key::new(
         Key::new("key_file", PATH, "Private key (PEM) of the client certificate."),
         named("key_secret"),
         Key::new("key", SCALAR, "Like `key_file`, as text.").secret(),
-        Key::new("server_name", SCALAR, "Name in the server's certificate. Defaults to the host."),
+        SERVER_NAME,
         Key::new("insecure_skip_verify", ValueType::Bool, "Accept any server certificate.")
             .defaults_to("false"),
-        Key::new(
-            "min_version",
-            TLS_VERSION,
-            "Oldest TLS version. Versions before 1.2 are never used.",
-        ),
-        Key::new("max_version", TLS_VERSION, "Newest TLS version."),
+        MIN_VERSION,
+        MAX_VERSION,
     ]),
     "TLS settings.",
 );
+pub const SERVER_NAME: Key =
+    Key::new("server_name", SCALAR, "Name in the server's certificate. Defaults to the host.");
+pub const MIN_VERSION: Key =
+    Key::new("min_version", TLS_VERSION, "Oldest TLS version. Versions before 1.2 are never used.");
+pub const MAX_VERSION: Key = Key::new("max_version", TLS_VERSION, "Newest TLS version.");
 pub const HEADERS: Key =
     Key::new("headers", LABELS, "Additional request headers, such as X-Scope-OrgID.").free_text();
 pub const HTTP_HEADERS: Key = Key::new(

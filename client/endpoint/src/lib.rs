@@ -10,6 +10,6 @@ mod response;
 
 pub use access::HttpAccess;
 use access::{Auth, Secret};
-pub use decode::{Files, decode};
-use oauth2::OAuth2;
+pub use decode::{Files, decode, decode_oauth2, proxy_headers, tls_options};
+pub use oauth2::{Grant, OAuth2, Token};
 pub use response::{Failure, body, describe_error, too_long};

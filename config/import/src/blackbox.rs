@@ -1,5 +1,6 @@
 //! Converts the modules of blackbox exporter: to a resource for each of their targets, or else to a template.
 
+mod assertions;
 mod jobs;
 mod module;
 mod tcp;
@@ -57,6 +58,8 @@ pub fn convert(
     let (mut modules, mut conversion) = (BTreeMap::new(), Conversion::default());
     for file in files {
         for root in find(file, |value| value["modules"].is_object())? {
+            let others = Settings(root.clone()).rest(1).into_iter().filter(|key| key != "modules");
+            conversion.lost.extend(others.map(|key| format!("`{key}`, next to `modules`")));
             for (name, module) in root["modules"].as_object().into_iter().flatten() {
                 if modules
                     .insert(name.clone(), module.clone())

@@ -1,5 +1,7 @@
 //! A converted check before validation, with everything in which it differs from the original.
 
+use std::collections::BTreeSet;
+
 use model::{Millis, redact};
 use percent_encoding::percent_decode_str;
 use serde_json::{Value, json};
@@ -10,8 +12,6 @@ use crate::input::Settings;
 /// The number of redirects that Go's HTTP client follows.
 pub(crate) const MAX_REDIRECTS: u8 = 10;
 pub(crate) const DAY: Millis = Millis::from_secs(86_400);
-/// The maximum number of requests into which the body assertions of one check are split.
-const MAX_REQUESTS: usize = 10;
 
 /// The converted checks, before validation.
 #[derive(Default)]
@@ -57,8 +57,6 @@ pub(crate) struct Draft {
     pub(crate) check: Value,
     /// The keys next to `check`.
     pub(crate) resource: Value,
-    /// Groups of body assertions. A check has one assertion of each type, so each group becomes a resource.
-    pub(crate) assertions: Vec<Value>,
     /// A resource for the registration of the target's domain.
     pub(crate) domain: Option<Value>,
     pub(crate) role: Role,
@@ -66,6 +64,8 @@ pub(crate) struct Draft {
     pub(crate) secrets: Vec<(String, String)>,
     /// Settings and conditions that the result does not enforce.
     pub(crate) lost: Vec<String>,
+    /// The names of settings that are not converted, and that cannot change the result of the check.
+    pub(crate) unused: Vec<String>,
     /// Minor differences in behaviour.
     pub(crate) notes: Vec<String>,
     /// Reasons why the result must not run.
@@ -127,6 +127,20 @@ impl Draft {
         self.secrets.push((format!("/{key}/password_secret"), password));
     }
 
+    /// Sets `oauth2` without its client secret, or blocks a check that cannot have it.
+    pub(crate) fn oauth2(&mut self, token_url: &str, client_id: &str, scopes: &[String]) {
+        if self.kind != "http" || self.role == Role::Step {
+            self.blockers.push("it needs OAuth 2.0, which only `http` checks support".to_owned());
+        } else if token_url.is_empty() || client_id.is_empty() {
+            self.blockers.push("its OAuth 2.0 token URL or client id is missing".to_owned());
+        }
+        self.check["oauth2"] =
+            json!({"token_url": without_user(token_url), "client_id": client_id});
+        if !scopes.is_empty() {
+            self.check["oauth2"]["scopes"] = json!(scopes);
+        }
+    }
+
     pub(crate) fn header(&mut self, name: &str, value: String) {
         if ["connection", "content-length"].contains(&name.to_ascii_lowercase().as_str()) {
             self.notes.push(format!("the check sets the header {name} itself"));
@@ -148,20 +162,6 @@ impl Draft {
         self.secrets.push((format!("/{path}"), value));
     }
 
-    /// Adds a body assertion to the first request that does not use its keys yet.
-    pub(crate) fn assert(&mut self, assertion: &Value) -> Option<()> {
-        let keys = assertion.as_object()?;
-        let is_free = |group: &&mut Value| keys.keys().all(|key| group.get(key).is_none());
-        if let Some(group) = self.assertions.iter_mut().find(is_free) {
-            merge(group, assertion);
-            return Some(());
-        }
-        // Other methods may have side effects, so their requests are not repeated.
-        let may_repeat = self.check.get("method").is_none() && self.role == Role::Resource;
-        let max = if may_repeat { MAX_REQUESTS } else { 1 };
-        (self.assertions.len() < max).then(|| self.assertions.push(assertion.clone()))
-    }
-
     pub(crate) fn method(&mut self, method: Option<String>) {
         self.set(
             "method",
@@ -176,9 +176,21 @@ impl Draft {
             .extend(found.map(|path| format!("it needs `{path}`, which is not supported")));
     }
 
+    /// Removes settings that cannot change the result of the check, and reports them as unused.
+    pub(crate) fn ignore(&mut self, settings: &mut Settings, paths: &[&str]) {
+        let found = paths.iter().filter(|path| settings.remove(path));
+        self.unused.extend(found.map(|path| (*path).to_owned()));
+    }
+
     pub(crate) fn report_rest(&mut self, settings: &Settings) {
         self.lost.extend(settings.rest(3).iter().map(|path| format!("`{path}`")));
     }
+}
+
+/// Lists the names of settings, each once, for a message.
+pub(crate) fn quoted(names: &[String]) -> String {
+    let distinct: BTreeSet<&String> = names.iter().collect();
+    distinct.iter().map(|name| format!("`{name}`")).collect::<Vec<_>>().join(", ")
 }
 
 pub(crate) fn merge(into: &mut Value, from: &Value) {

@@ -73,11 +73,11 @@ fn check(
     environment: Environment<'_>,
 ) -> Draft {
     let alerts = settings.list("alerts");
+    let mut draft = Draft::new(String::new());
     // Display options, and the token of an external endpoint, which a ping URL replaces.
-    settings.remove("ui");
-    settings.remove("token");
+    draft.ignore(&mut settings, &["ui", "token"]);
     let unset = variables::expand(&mut settings.0, environment);
-    let mut draft = Draft::new(settings.text("name").unwrap_or_else(|| "unnamed".to_owned()));
+    draft.name = settings.text("name").unwrap_or_else(|| "unnamed".to_owned());
     if settings.flag("enabled") == Some(false) {
         draft.blockers.push("it is disabled in Gatus".to_owned());
     }
@@ -101,6 +101,9 @@ fn check(
 /// Changes the health when the first of the endpoint's alerts would fire, and when the last would resolve.
 fn alert_thresholds(draft: &mut Draft, mut alerts: Vec<Settings>, providers: &Value) {
     alerts.retain_mut(|alert| alert.flag("enabled") != Some(false));
+    let unused = alerts.iter().flat_map(|alert| alert.rest(1));
+    let unused = unused.filter(|key| key != "failure-threshold" && key != "success-threshold");
+    draft.unused.extend(unused.map(|key| format!("alerts.{key}")));
     let counts = |key: &'static str, default: u64| {
         alerts.iter().map(move |Settings(alert)| {
             let shared = &providers[alert["type"].as_str().unwrap_or_default()]["default-alert"];

@@ -15,12 +15,12 @@ mod row;
 mod status_pages;
 mod tables;
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 
 use model::Kinds;
 use serde_json::Value;
 
-use crate::draft::Conversion;
+use crate::draft::{Conversion, quoted};
 use monitor::Monitor;
 use row::Row;
 use status_pages::Members;
@@ -32,7 +32,9 @@ pub use tables::TABLES;
 /// # Errors
 /// The file is no such backup, has no monitors, or exceeds a limit.
 pub fn convert_backup(bytes: &[u8], kinds: Kinds) -> Result<Conversion, String> {
-    let mut conversion = convert_database(&backup::tables(bytes)?, kinds)?;
+    let (tables, other_keys) = backup::tables(bytes)?;
+    let mut conversion = convert_database(&tables, kinds)?;
+    conversion.lost.extend(other_keys.iter().map(|key| format!("`{key}`")));
     conversion.lost.push(
         "status pages, maintenance and settings, which a JSON backup does not have; import kuma.db instead".to_owned(),
     );
@@ -49,6 +51,8 @@ pub fn convert_database(tables: &Value, kinds: Kinds) -> Result<Conversion, Stri
     let routing_labels = notifications::convert(&kuma, &mut conversion);
     let mut sockets = docker::Sockets::default();
     let mut members: HashMap<u64, Members> = HashMap::new();
+    // Every monitor has the defaults of all other types, so one line for each type replaces one for each monitor.
+    let mut unused: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for row in kuma.rows("monitor") {
         let monitor = Monitor::new(row, &kuma, &routing_labels, kinds);
         if row.is("type", "group") {
@@ -56,12 +60,20 @@ pub fn convert_database(tables: &Value, kinds: Kinds) -> Result<Conversion, Stri
             continue;
         }
         let index = (!sockets.add(&monitor)).then(|| {
-            conversion.drafts.push(monitor.convert());
+            let mut draft = monitor.convert();
+            unused.entry(row.trimmed("type")).or_default().append(&mut draft.unused);
+            conversion.drafts.push(draft);
             conversion.drafts.len() - 1
         });
         for id in monitor.with_groups().filter_map(Row::id) {
             members.entry(id).or_default().push(index);
         }
+    }
+    for (name, columns) in unused.iter().filter(|(_, columns)| !columns.is_empty()) {
+        conversion.lost.push(format!(
+            "settings that `{name}` monitors have but the import does not use, often the defaults of other types: {}",
+            quoted(columns)
+        ));
     }
     conversion.sources = sockets.into_sources();
     conversion.pages = status_pages::convert(&kuma, &members);

@@ -2,6 +2,7 @@
 //!
 //! Invariant: the output is a valid configuration, and every setting of a check is either converted or reported.
 
+mod assertion;
 pub mod blackbox;
 mod draft;
 #[doc(hidden)]

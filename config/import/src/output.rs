@@ -14,7 +14,7 @@ use model::{Kinds, terminal::is_control};
 use serde::Serialize;
 use serde_json::{Map, Value, json};
 
-use crate::draft::{Conversion, Draft, Role, display_target, merge};
+use crate::draft::{Conversion, Draft, Role, display_target, merge, quoted};
 use sections::Section;
 
 /// The size limit of the section `secrets`.
@@ -151,7 +151,7 @@ impl Writer {
         let base = target.map_or(draft.name.as_str(), display_target);
         let name = self.unique(base, draft.resource["labels"]["group"].as_str());
         let secrets = self.store_secrets(&mut draft, &name, store);
-        let resources = self.split(&mut draft, &name);
+        let resources = self.resources_of(&draft, &name);
         if draft.blockers.is_empty() {
             draft.blockers =
                 problems(&to_yaml(&json!({"secrets": secrets, "resources": resources})), kinds);
@@ -220,23 +220,12 @@ impl Writer {
     }
 
     /// Returns the resources that together enforce the conditions of a draft.
-    fn split(&mut self, draft: &mut Draft, id: &str) -> Vec<Value> {
-        let requests = if draft.kind.is_empty() { 0 } else { draft.assertions.len().max(1) };
+    fn resources_of(&mut self, draft: &Draft, id: &str) -> Vec<Value> {
         let mut all = Vec::new();
-        for index in 0..requests {
-            let (mut resource, mut check) = (draft.resource.clone(), draft.check.clone());
-            merge(&mut check, draft.assertions.get(index).unwrap_or(&Value::Null));
-            resource["check"] = json!({draft.kind: check});
-            if index == 0 {
-                all.push(identify(resource, draft, &draft.name, id));
-            } else {
-                remove(&mut resource, "thresholds");
-                let name = self.unique(&format!("{id}-body"), None);
-                all.push(identify(resource, draft, &name, &name));
-            }
-        }
-        if requests > 1 {
-            draft.notes.push(format!("the body conditions are split among {requests} resources"));
+        if !draft.kind.is_empty() {
+            let mut resource = draft.resource.clone();
+            resource["check"] = json!({draft.kind: draft.check});
+            all.push(identify(resource, draft, &draft.name, id));
         }
         if let Some(resource) = draft.domain.clone().filter(|one| !self.domains.contains(one)) {
             let name = self.unique(&format!("{id}-domain"), None);
@@ -277,6 +266,9 @@ fn summarize(draft: &Draft, name: String) -> Item {
         [("skipped", &draft.blockers), ("not converted", &draft.lost), ("note", &draft.notes)]
     {
         messages.extend(texts.iter().map(|text| one_line(&format!("{level}: {text}"))));
+    }
+    if !draft.unused.is_empty() {
+        messages.push(one_line(&format!("not used: {}", quoted(&draft.unused))));
     }
     messages.dedup();
     Item { name, is_template: draft.role != Role::Resource, outcome, messages }

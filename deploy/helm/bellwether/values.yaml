@@ -52,8 +52,14 @@ kubernetes:
   custom_resources: false
   # Write their status, so that `kubectl get checks` shows health. Adds the permission to patch that status.
   write_status: false
-  # Read ServiceMonitor, PodMonitor, Probe and PrometheusRule objects. Adds the permission to list them.
+  # Read ServiceMonitor, PodMonitor, Probe, ScrapeConfig and PrometheusRule objects, and report the Operator's other kinds.
+  # Adds the permission to list them.
   prometheus_operator: false
+
+# The namespace of kube-prometheus or kube-prometheus-stack, such as `monitoring`. Turns on `prometheus_operator`, lets
+# the monitors of that namespace use the nodes' service account token and CA, and adds the permissions to read metrics.
+# Anyone who can create a monitor there can then obtain that token.
+kubePrometheusNamespace: ""
 
 # Security findings. Adds a separate role that can list RBAC objects, network policies and Trivy's VulnerabilityReports.
 # Exceptions go in `declarations.findings`.

@@ -84,7 +84,7 @@ download() {
     mkdir -p "${local_binary%/*}"
     fetch_agent
     chmod 0755 "$local_binary.new"
-    "$local_binary.new" --version || fail "the node's agent does not run on this system; use the agent's image"
+    "$local_binary.new" --version || fail "the node's agent does not run on this system; use the static agent or the agent's image"
     if [ -e "$local_binary" ]; then ln -f "$local_binary" "$local_binary.old"; fi
     mv "$local_binary.new" "$local_binary"
 }

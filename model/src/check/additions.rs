@@ -63,6 +63,7 @@ fn paths(kind: &str) -> &'static [&'static str] {
 /// Like [`paths`], for the additions that need [`FAULT_RULES`].
 fn later_paths(kind: &str) -> &'static [&'static str] {
     match kind {
+        "http" => &["assert|oauth2"],
         "snmp" => &["profiles.metrics.max|min"],
         _ => &[],
     }

@@ -88,9 +88,14 @@ const KEYS: &[(&str, &str, &str)] = &[
         "use `body_regex`",
     ),
     (
-        "body_regex",
+        "assert",
         "fail_if_body_matches_regexp fail_if_matches_regexp invertKeyword",
-        "a check cannot fail on a match; use `body_regex` for what a healthy body must match",
+        "use `assert`, such as `assert: [{ body: { not_matches: error } }]`",
+    ),
+    (
+        "assert",
+        "conditions assertions fail_if_header_matches fail_if_header_not_matches",
+        "use `status` and `assert`",
     ),
     ("body_contains", "conditions", "use `status`, `body_contains`, or `json_path` with `equals`"),
     ("json_path", "jsonPath expectedValue", "use `json_path` with `equals`"),

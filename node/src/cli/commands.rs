@@ -6,6 +6,7 @@ pub(crate) mod backup;
 pub(crate) mod bench;
 pub(crate) mod check;
 pub(crate) mod config;
+pub(crate) mod import;
 pub(crate) mod rules;
 pub(crate) mod sources;
 pub(crate) mod version;

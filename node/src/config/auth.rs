@@ -45,6 +45,12 @@ pub(super) const KEY: Key = Key::new(
             "Make applying or rolling back the configuration, and granting the admin role, wait for a second admin.",
         ),
         Key::new(
+            "require_approval_for",
+            ValueType::List(MAX_ITEMS, &TEXT),
+            "Kinds of object, such as `rule-groups` and `receivers`, whose changes over the API also wait for an \
+             admin's approval. Needs `require_approval`.",
+        ),
+        Key::new(
             "access_log",
             ValueType::Bool,
             "Write each call that needs credentials, including reads, to the node's log.",
@@ -185,9 +191,16 @@ pub(super) fn decode(
         proxy: table.table("proxy").and_then(|proxy| decode_proxy(&proxy, resolve_path)),
         session_lifetime: table.get("session_lifetime"),
         require_approval: table.value("require_approval"),
+        require_approval_for: table.list("require_approval_for", |_, kind| {
+            configuration::kind::named(kind.as_str().unwrap_or_default())
+        }),
         access_log: table.value("access_log"),
         personal_data_retention: retention.map(Millis::as_duration),
     };
+    if !access.require_approval && !access.require_approval_for.is_empty() {
+        // One admin could otherwise change the objects with `config apply`, or create a second admin.
+        table.problem("require_approval_for", "has no effect without `require_approval: true`");
+    }
     Some(Auth { access, calls_per_second: table.written("calls_per_second") })
 }
 
@@ -294,6 +307,17 @@ mod tests {
         let declared =
             Table::defaults(KEY.value_type.keys(), &Problems::default()).get("calls_per_second");
         assert_eq!(declared, Some(api::Limits::default().calls_per_second));
+    }
+
+    #[test]
+    fn approval_for_objects_needs_known_kinds_and_approval_in_general() {
+        let problems = |is_required: bool, kind: &str| {
+            let auth = json!({"require_approval": is_required, "require_approval_for": [kind]});
+            read(&json!({"auth": auth})).1
+        };
+        assert!(problems(true, "rule-groups").is_empty());
+        assert_eq!(problems(true, "rules"), ["/auth/require_approval_for/0"]);
+        assert_eq!(problems(false, "rule-groups"), ["/auth/require_approval_for"]);
     }
 
     #[test]

@@ -132,6 +132,10 @@ impl Resources for LocalResources {
     fn get(&self, id: &ResourceId) -> Option<Arc<Resource>> {
         self.0.local_resource(id)
     }
+
+    fn with_label(&self, key: &str, value: &str) -> Vec<Arc<Resource>> {
+        self.0.local_with_label(key, value)
+    }
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 
 mod kuma;
 
-use std::{fs, os::unix::fs::PermissionsExt};
+use std::{fs, net::TcpListener, os::unix::fs::PermissionsExt};
 
 use serde_json::{Value, json};
 
@@ -34,24 +34,24 @@ fn gatus_conditions_become_assertions_and_thresholds() {
         "name": "Shop API", "id": "endpoint:shop-api", "type": "ENDPOINT", "labels": {"group": "Café"},
         "interval": "1m30s", "timeout": "10s", "failures": 4, "successes": 2,
         "check": {"http": {"url": "https://shop.example/health", "follow_redirects": 10,
-            "status": ["200-203", "206-399"], "body_contains": "ready", "json_path": "$.status", "equals": "UP"}},
+            "status": ["200-203", "206-399"], "body_contains": "ready", "json_path": "$.status", "equals": "UP",
+            "assert": [{"json": r#"$["db-pools"][0].size"#, "equals": 5}]}},
         "thresholds": {"duration_ms": {"critical": 300, "for": "3m45s"},
             "certificate_expiry_days": {"critical": "1.5", "direction": "below"}},
     });
     assert_eq!(all[0], expected);
-    assert_eq!(all[1]["check"]["http"]["json_path"], r#"$["db-pools"][0].size"#);
-    assert_eq!(all[1]["check"]["http"]["equals"], 5);
+    let expected = json!([{"json": "$.depth", "below": 10}, {"body": {"not_contains": "error"}}]);
+    assert_eq!(all[1]["check"]["http"]["assert"], expected);
 }
 
 #[test]
 fn every_weakened_or_skipped_check_is_listed() {
     let (document, messages) = import("gatus", "gatus", &[]);
-    assert_eq!(document["resources"][2]["labels"], json!({"import": "partial"}));
+    assert_eq!(document["resources"][1]["labels"], json!({"import": "partial"}));
     assert_lists(
         &messages,
         &[
-            "queue: not converted: the condition `[BODY].depth < 10`",
-            "queue: not converted: the condition `[BODY] != pat(*error*)`",
+            "shop-api: not used: `alerts.type`",
             "queue: not converted: `client.dns-resolver`",
             "admin: skipped: it has a password",
             "syslog: skipped: there is no check for udp://",
@@ -102,11 +102,15 @@ fn blackbox_modules_without_targets_become_templates() {
         json!({"tcp": {"send": "PING\n", "expect": "+PONG"}})
     );
     assert_eq!(document["templates"]["postgres"]["check"]["tls"]["starttls"], "postgresql");
+    assert_eq!(
+        document["templates"]["strict"]["check"]["http"]["assert"],
+        json!([{"body": {"not_matches": "Error"}}, {"header": "Age", "not_matches": "^9", "optional": true}])
+    );
     assert_lists(
         &messages,
         &[
             "strict: not converted: `http.fail_if_not_ssl`",
-            "strict: not converted: `http.fail_if_body_matches_regexp`",
+            "strict: not used: `tcp`",
             "6 templates: 4 converted, 2 partial",
             "No targets were found",
         ],
@@ -117,7 +121,7 @@ fn blackbox_modules_without_targets_become_templates() {
 fn blackbox_targets_come_from_flags_and_scrape_jobs() {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("prometheus.yml");
-    let job = json!({"job_name": "sites", "metrics_path": "/probe", "params": {"module": ["web"]},
+    let job = json!({"job_name": "sites", "metrics_path": "/probe", "params": {"module": ["web"], "debug": ["true"]}, "sample_limit": 9,
         "file_sd_configs": [{"files": ["*.json"]}], "dns_sd_configs": [{"names": ["a.example"]}],
         "relabel_configs": [{"source_labels": ["__address__"], "target_label": "__param_target"}]});
     fs::write(
@@ -151,6 +155,8 @@ fn blackbox_targets_come_from_flags_and_scrape_jobs() {
         &[
             "no module `pong`",
             "job sites: the targets from `dns_sd_configs`",
+            "job sites: `sample_limit`",
+            "job sites: the parameter `debug` of shop.example",
             "3 checks: 2 converted",
         ],
     );
@@ -165,6 +171,25 @@ fn a_file_of_the_other_format_is_rejected() {
         let run = bellwether(&["import", format, &format!("../tests/fuzz/corpus/import/{sample}")]);
         assert!(run.code == 1 && run.stdout.is_empty() && run.stderr.contains(key), "{run:?}");
     }
+}
+
+#[test]
+fn a_test_run_lists_the_checks_that_fail() {
+    // It accepts connections, and never responds.
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap();
+    let endpoints = json!({"endpoints": [
+        {"name": "port", "url": format!("tcp://{address}")},
+        {"name": "web", "url": format!("http://{address}/"), "client": {"timeout": "200ms"}},
+    ], "external-endpoints": [{"name": "backup", "token": "a"}]});
+    let file = tempfile::NamedTempFile::new().unwrap();
+    fs::write(&file, endpoints.to_string()).unwrap();
+    let run = bellwether(&["import", "gatus", file.path().to_str().unwrap(), "--test"]);
+    assert!(run.code == 1 && run.stdout.contains("resources:"), "{run:?}");
+    assert_lists(
+        &run.stderr,
+        &["endpoint:web is ", "service:backup is not tested", "2 checks tested: 1 passed"],
+    );
 }
 
 #[test]

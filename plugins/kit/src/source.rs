@@ -15,6 +15,7 @@ use model::{
     cost,
     details::Details,
     kind::{Key, ValueType},
+    lifecycle::ReceivedMessage,
     observation::SourceObservation,
 };
 use serde::{Deserialize, Serialize};
@@ -62,6 +63,14 @@ pub trait Source: Send + Sync + 'static {
 
     /// Switches to dry-run mode: billable API calls are skipped, and only their cost is reported.
     fn enable_dry_run(&self) {}
+
+    /// Starts to record the API's responses, redacted, for a bug report. Called before `watch`.
+    fn record_responses(&self) {}
+
+    /// Returns the recorded responses; `None` if the source records none.
+    fn recorded_responses(&self) -> Option<Value> {
+        None
+    }
 
     /// Lets a source that polls many targets ask other nodes before it reports one as down. Called before `watch`.
     fn confirm_with(&self, peers: Arc<dyn Confirmation>) {
@@ -129,6 +138,9 @@ pub trait SourceStore: Send + Sync {
     /// and the ids of the source's resources.
     fn load(&self) -> BoxFuture<'_, Result<(Value, BTreeSet<ResourceId>), String>>;
 
+    /// Returns one of the resources that [`Self::load`] has named, from the local replica.
+    fn resource(&self, id: &ResourceId) -> Option<Arc<Resource>>;
+
     /// Waits until the shards have applied everything that was passed to [`Listener::changed`].
     fn flush(&self) -> BoxFuture<'_, ()>;
 
@@ -143,7 +155,7 @@ pub trait SourceStore: Send + Sync {
     /// Stores the changes that are not stored yet. Call it before their resources are removed, to retain their labels.
     fn record<'a>(&'a self, changes: &'a [ReportedChange]) -> BoxFuture<'a, Result<(), String>>;
 
-    /// Publishes a change as an event, if its resource exists. A retry is safe.
+    /// Publishes a change and its message as an event, if its resource exists. A retry is safe.
     fn publish<'a>(&'a self, change: &'a ReportedChange) -> BoxFuture<'a, Result<(), String>>;
 
     /// Replaces the checkpoint, unless a later run has loaded it.
@@ -161,6 +173,8 @@ pub struct ReportedChange {
     pub labels: Option<model::Labels>,
     /// The change.
     pub change: ResourceChange,
+    /// The message that reports it.
+    pub received: ReceivedMessage,
 }
 
 /// The state of a resource according to its source.

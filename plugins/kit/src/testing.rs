@@ -42,6 +42,7 @@ pub fn event(shard: u32, offset: u64) -> Event {
         faults: Vec::new(),
         ended_faults: Vec::new(),
         reason_code: None,
+        lifecycle: model::lifecycle::LifecycleOrigin::Derived,
         description: None,
     }
 }

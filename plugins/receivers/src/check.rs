@@ -62,8 +62,9 @@ pub(crate) fn combinations(table: &Table<'_>, integration: &Integration) {
         // The receiver's own choice wins over an alternative from `global`.
         overridden.extend(either.iter().filter(|key| !chosen.is_empty() && !chosen.contains(key)));
     }
-    for (key, partner) in kind.dependencies {
-        if is_set(key) && !overridden.contains(&key) && !is_set(partner) {
+    for (key, partners) in kind.dependencies {
+        if is_set(key) && !overridden.contains(&key) && !partners.split('|').any(is_set) {
+            let partner = partners.split('|').next().unwrap_or_default();
             table.warn(key, format!("`{key}` does not work without `{partner}`; set it"));
         }
     }

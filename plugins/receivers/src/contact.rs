@@ -151,6 +151,7 @@ impl Integration {
             settings,
             own_keys: self.own_keys.clone(),
             http: self.http.clone(),
+            library: self.library.clone(),
             target: TargetCache::default(),
             contact: Some(carrier),
         })

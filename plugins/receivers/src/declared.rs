@@ -3,6 +3,7 @@
 use std::sync::LazyLock;
 
 use alerts::{BOOLEAN, DURATION, LABELS};
+use endpoint::keys::{MAX_VERSION, MIN_VERSION, OAUTH2, PROXY_CONNECT_HEADER, SERVER_NAME};
 use model::{
     decode::word,
     kind::{Absent, Blank, CustomType, Key, PATH, SCALAR, ValueType, schema},
@@ -11,7 +12,7 @@ use model::{
 use serde_json::{Value, json};
 
 use crate::{
-    ContactUse,
+    ContactUse, compatibility,
     kinds::{KINDS, Kind},
     url,
 };
@@ -104,6 +105,9 @@ pub(crate) const TLS_CONFIG: Key = Key::new(
         secret("key_secret"),
         Key::new("insecure_skip_verify", BOOLEAN, "Accept any server certificate.")
             .defaults_to("false"),
+        SERVER_NAME,
+        MIN_VERSION,
+        MAX_VERSION,
     ]),
     "TLS settings.",
 );
@@ -136,6 +140,7 @@ const HTTP: &[Key] = &[
     Key::new("bearer_token", SCALAR, "Short for `authorization.credentials`.").secret(),
     file("bearer_token_file"),
     secret("bearer_token_secret"),
+    OAUTH2,
     Key::new(
         "http_headers",
         ValueType::Map(usize::MAX, &ValueType::Any),
@@ -151,36 +156,10 @@ const HTTP: &[Key] = &[
         "Use the proxy of HTTP_PROXY, HTTPS_PROXY and NO_PROXY.",
     )
     .defaults_to("false"),
+    PROXY_CONNECT_HEADER,
     Key::new("follow_redirects", BOOLEAN, "Follow 307 and 308 redirects within the same origin.")
         .defaults_to("true"),
     Key::new("enable_http2", BOOLEAN, "Allow HTTP/2.").defaults_to("true"),
-];
-
-/// Alertmanager's integrations that are not built in.
-const UNSUPPORTED: [&str; 7] = [
-    "msteams_configs",
-    "incidentio_configs",
-    "rocketchat_configs",
-    "sns_configs",
-    "victorops_configs",
-    "webex_configs",
-    "wechat_configs",
-];
-
-const REJECTED: ValueType = ValueType::Custom(&CustomType {
-    read: |_| {
-        Err("this kind of receiver is not built in; use webhook_configs with a `payload` in the service's format, or keep an Alertmanager in alerts.alertmanagers".to_owned())
-    },
-    schema: || json!({"title": "unsupported", "not": {}}),
-});
-
-/// Their settings in `global`, which an existing file may contain although no receiver uses them.
-const IGNORED: [&str; 5] = [
-    "rocketchat_api_url",
-    "victorops_api_url",
-    "victorops_api_key",
-    "webex_api_url",
-    "wechat_api_url",
 ];
 
 /// The keys of a receiver. The tables of its integrations are built once and live as long as the process.
@@ -193,7 +172,9 @@ pub static RECEIVER: LazyLock<Vec<Key>> = LazyLock::new(|| {
                 .defaults_to("10s"),
             HTTP_CONFIG,
         ];
-        let item = ValueType::Object(with_secrets([kind.keys, &shared].concat()).leak());
+        let mut keys = with_secrets([kind.keys, &shared].concat());
+        keys.extend(compatibility::keys_of(kind.key));
+        let item = ValueType::Object(keys.leak());
         Key::new(kind.key, ValueType::List(100, Box::leak(Box::new(item))), kind.about)
     };
     let own = [
@@ -206,13 +187,9 @@ pub static RECEIVER: LazyLock<Vec<Key>> = LazyLock::new(|| {
         ),
         alerts::Scope::KEY,
         ContactUse::KEY,
-        Key::new("labels", LABELS, "Accepted for compatibility with Alertmanager, and ignored.")
-            .secret(),
+        Key::new("labels", LABELS, compatibility::IGNORED).secret(),
     ];
-    let unsupported = UNSUPPORTED.map(|name| {
-        Key::new(name, REJECTED, "Use `webhook_configs` with `payload`, or `alerts.alertmanagers`.")
-    });
-    own.into_iter().chain(unsupported).chain(KINDS.map(integration)).collect()
+    own.into_iter().chain(compatibility::UNSUPPORTED).chain(KINDS.map(integration)).collect()
 });
 
 /// The keys of `global`.
@@ -227,11 +204,7 @@ pub static GLOBAL: LazyLock<Vec<Key>> = LazyLock::new(|| {
         HTTP_CONFIG,
     ];
     let shared = KINDS.iter().flat_map(|kind| kind.keys).filter_map(in_global);
-    let ignored = IGNORED.map(|name| {
-        Key::new(name, ValueType::Any, "Accepted for compatibility with Alertmanager, and ignored.")
-            .secret()
-    });
-    own.into_iter().chain(with_secrets(shared)).chain(ignored).collect()
+    own.into_iter().chain(with_secrets(shared)).chain(compatibility::global_keys()).collect()
 });
 
 /// The counterpart of an integration's key in `global`.

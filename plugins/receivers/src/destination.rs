@@ -27,13 +27,18 @@ const ADDRESS_KEYS: [&str; 17] = [
     "mode",
 ];
 /// The kinds whose service opens one incident for each key.
-pub(crate) const INCIDENT_KINDS: [&str; 4] =
-    ["pagerduty_configs", "opsgenie_configs", "servicenow_configs", "jira_configs"];
+pub(crate) const INCIDENT_KINDS: [&str; 5] = [
+    "pagerduty_configs",
+    "opsgenie_configs",
+    "servicenow_configs",
+    "jira_configs",
+    "victorops_configs",
+];
 
 /// Returns the key by which the service of a kind closes, replaces or cancels an earlier notification.
 pub(crate) fn key_of(kind: &Kind) -> ChannelKey {
     match kind.key {
-        "webhook_configs" => ChannelKey::GroupKey,
+        "webhook_configs" | "incidentio_configs" => ChannelKey::GroupKey,
         "ntfy_configs" | "pushover_configs" => ChannelKey::GroupId,
         key if INCIDENT_KINDS.contains(&key) => ChannelKey::GroupId,
         _ => ChannelKey::None,

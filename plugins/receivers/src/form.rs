@@ -5,7 +5,7 @@ use model::{
     redact::is_secret,
 };
 
-use crate::{RECEIVER, kinds::KINDS};
+use crate::{RECEIVER, compatibility::IGNORED, kinds::KINDS};
 
 /// The inputs of one kind of integration.
 #[derive(Debug)]
@@ -16,7 +16,7 @@ pub struct Form {
     pub about: &'static str,
     /// At least one key of each list must be set.
     pub required: &'static [&'static [&'static str]],
-    /// All keys except those that name a file or a secret.
+    /// All keys except those that name a file or a secret, or are ignored.
     pub fields: Vec<Field>,
 }
 
@@ -56,8 +56,13 @@ fn fields(keys: &[Key], prefix: &str) -> Vec<Field> {
             _ => vec![Field { path, key: *key, input: input(key) }],
         }
     };
-    let is_reference = |key: &Key| key.name.ends_with("_file") || key.name.ends_with("_secret");
-    keys.iter().filter(|key| !is_reference(key)).flat_map(of_key).collect()
+    // `client_secret` is a value, and `client_secret_secret` names a secret for it.
+    let is_reference = |key: &Key| {
+        let value = key.name.strip_suffix("_secret");
+        key.name.ends_with("_file") || keys.iter().any(|other| Some(other.name) == value)
+    };
+    let inputs = keys.iter().filter(|key| !is_reference(key) && key.about != IGNORED);
+    inputs.flat_map(of_key).collect()
 }
 
 fn input(key: &Key) -> &'static str {
@@ -65,6 +70,7 @@ fn input(key: &Key) -> &'static str {
     match schema["type"].as_str().or(schema["type"][0].as_str()) {
         Some("boolean") => "boolean",
         Some("array" | "object") => "json",
+        _ if key.name == "token_url" => "text",
         _ if is_secret(key.name.trim_start_matches("auth_")) => "secret",
         _ => "text",
     }

@@ -1,6 +1,7 @@
 //! HTTP client for receivers: Alertmanager's `http_config`, and the classification of responses.
 
 use std::{
+    fmt,
     path::{Path, PathBuf},
     sync::{Arc, Mutex, PoisonError},
     time::Duration,
@@ -15,6 +16,7 @@ use client::{
     scrub::Redactor,
     tls::TlsOptions,
 };
+use endpoint::OAuth2;
 use model::{
     Millis, WallTime,
     attempt::Attempt,
@@ -30,7 +32,9 @@ use url::Url;
 
 use crate::{
     check::{check_file, expect, one_line},
-    delivery, path, read,
+    delivery,
+    oauth2::{self, TokenSource},
+    path, read,
 };
 
 /// Maximum number of response bytes that are read.
@@ -51,10 +55,12 @@ pub(crate) type Pems = [Option<SecretString>; 3];
 pub struct Http {
     basic_auth: Option<(String, Option<Secret>)>,
     authorization: Option<(String, Secret)>,
+    pub(crate) oauth2: Option<Arc<OAuth2>>,
     headers: Vec<(String, Secret)>,
     pub(crate) tls: Tls,
     proxy: Option<(Url, String)>,
     proxy_from_environment: bool,
+    proxy_headers: HeaderMap,
     no_redirects: bool,
     http1_only: bool,
     /// Replaces [`CONNECT_TIMEOUT`] for a receiver with a long `timeout`.
@@ -64,11 +70,12 @@ pub struct Http {
 }
 
 /// Settings of `tls_config`.
-#[derive(Debug, Clone, Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Tls {
     /// CA certificates, client certificate and private key.
     pems: [Option<Secret>; 3],
-    insecure_skip_verify: bool,
+    /// The options other than certificates.
+    plain: TlsOptions,
 }
 
 #[derive(Debug, Clone)]
@@ -150,7 +157,7 @@ impl Tls {
         if pems[1].is_some() != pems[2].is_some() {
             table.problem("cert_file", "`cert_file` and `key_file` must be set together");
         }
-        Self { pems, insecure_skip_verify: table.value("insecure_skip_verify") }
+        Self { pems, plain: endpoint::tls_options(table) }
     }
 
     /// Reads the certificate and key files.
@@ -163,13 +170,13 @@ impl Tls {
     pub(crate) fn options(&self, pems: &Pems) -> TlsOptions {
         let [ca, certificate, key] =
             pems.each_ref().map(|pem| pem.as_ref().map(|pem| pem.expose().as_bytes().to_vec()));
-        let insecure_skip_verify = self.insecure_skip_verify;
-        TlsOptions {
-            ca,
-            client: certificate.zip(key),
-            insecure_skip_verify,
-            ..TlsOptions::default()
-        }
+        TlsOptions { ca, client: certificate.zip(key), ..self.plain.clone() }
+    }
+}
+
+impl fmt::Debug for Tls {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Tls").field("pems", &self.pems).finish_non_exhaustive()
     }
 }
 
@@ -187,7 +194,8 @@ impl Http {
         });
         let bearer = Secret::decode(table, ["bearer_token", "bearer_token_file"], base)
             .map(|secret| ("Bearer".to_owned(), secret));
-        if [basic_auth.is_some(), authorization.is_some(), bearer.is_some()]
+        let oauth2 = table.table("oauth2").and_then(|one| oauth2::decode(&one, base));
+        if [basic_auth.is_some(), authorization.is_some(), bearer.is_some(), oauth2.is_some()]
             .into_iter()
             .filter(|is| *is)
             .count()
@@ -195,7 +203,7 @@ impl Http {
         {
             table.problem(
                 "authorization",
-                "write one of `basic_auth`, `authorization` and `bearer_token`",
+                "write one of `basic_auth`, `authorization`, `bearer_token` and `oauth2`",
             );
         }
         let headers = table.parse("http_headers", |all| headers(all, base)).unwrap_or_default();
@@ -207,10 +215,12 @@ impl Http {
         Some(Self {
             basic_auth,
             authorization: authorization.flatten().or(bearer),
+            oauth2,
             headers,
             tls: Tls::decode(&table.section("tls_config"), base),
             proxy: table.parse("proxy_url", url).map(|url| (url, table.value("no_proxy"))),
             proxy_from_environment: table.value("proxy_from_environment"),
+            proxy_headers: endpoint::proxy_headers(table),
             no_redirects: !table.value::<bool>("follow_redirects"),
             http1_only: !table.value::<bool>("enable_http2"),
             connect_timeout: None,
@@ -227,13 +237,26 @@ impl Http {
         Self { connect_timeout: Some(connecting), client: Arc::default(), ..self }
     }
 
-    /// Builds a request with the credentials. Blocks, because it reads files.
+    /// Builds a request with the credentials, except for [`Self::with_token`]. Blocks, because it reads files.
     ///
     /// # Errors
     ///
     /// Fails if a file is unusable. The error names the file.
     pub fn request(&self, method: Method, url: &str) -> Result<RequestBuilder, String> {
         Ok(self.request_factory()?(method, url))
+    }
+
+    /// Adds the OAuth 2.0 token to a request, if `oauth2` is set.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the token endpoint issues no token.
+    pub async fn with_token(&self, request: RequestBuilder) -> Result<RequestBuilder, String> {
+        let Some(oauth2) = self.oauth2.clone() else { return Ok(request) };
+        let tokens = TokenSource { oauth2, policy: None };
+        let token = tokens.token(CONNECT_TIMEOUT).await;
+        let token = token.map_err(|outcome| outcome.error().unwrap_or_default().to_owned())?;
+        Ok(request.bearer_auth(token.value.expose()))
     }
 
     /// Reads the files once, and returns a factory for requests.
@@ -285,7 +308,9 @@ impl Http {
     }
 
     pub(crate) fn has_proxy(&self) -> bool {
-        self.proxy.is_some() || self.proxy_from_environment
+        self.proxy.is_some()
+            || self.proxy_from_environment
+            || self.oauth2.as_deref().is_some_and(OAuth2::has_proxy)
     }
 
     pub(crate) fn builder(&self, pems: &Pems) -> Result<Builder, String> {
@@ -299,6 +324,7 @@ impl Http {
                 None if self.proxy_from_environment => Proxy::Environment,
                 None => Proxy::Direct,
             },
+            proxy_headers: self.proxy_headers.clone(),
             max_redirects: if self.no_redirects { 0 } else { 4 },
             http1_only: self.http1_only,
             // Short, because the outcome is unknown if the server closes a connection just as it is reused.

@@ -4,6 +4,7 @@ mod discord;
 mod email;
 mod googlechat;
 mod gotify;
+mod incidentio;
 mod jira;
 mod matrix;
 mod mattermost;
@@ -11,11 +12,14 @@ mod ntfy;
 mod opsgenie;
 mod pagerduty;
 mod pushover;
+mod rocketchat;
 mod servicenow;
 mod slack;
 mod teams;
 mod telegram;
 mod twilio;
+mod victorops;
+mod webex;
 mod webhook;
 
 use alerts::{AcknowledgementMode, BOOLEAN, Outcome, Polling, Progress};
@@ -28,7 +32,7 @@ use model::{
 use crate::{HttpResponse, RenderedMessage, check::Validator, receipt::ServiceReceipt};
 pub use pagerduty::rest_url as pagerduty_rest_url;
 
-pub(crate) const KINDS: [&Kind; 17] = [
+pub(crate) const KINDS: [&Kind; 21] = [
     &email::KIND,
     &webhook::KIND,
     &slack::KIND,
@@ -46,6 +50,10 @@ pub(crate) const KINDS: [&Kind; 17] = [
     &gotify::KIND,
     &twilio::KIND,
     &jira::KIND,
+    &webex::KIND,
+    &rocketchat::KIND,
+    &incidentio::KIND,
+    &victorops::KIND,
 ];
 
 const SUBJECT: &str = r#"{{ template "__subject" . }}"#;
@@ -76,7 +84,7 @@ pub(crate) struct Kind {
     pub(crate) keys: &'static [Key],
     /// Validators for keys whose text is literal or in a file. A failure is a warning.
     pub(crate) validators: &'static [(&'static str, Validator)],
-    /// Pairs of a key and another key that it requires.
+    /// Pairs of a key and another key that it requires. `|` separates alternatives.
     pub(crate) dependencies: &'static [(&'static str, &'static str)],
     /// Returns the key whose template produces HTML, and so escapes values.
     pub(crate) html: fn(&Table<'_>) -> Option<&'static str>,

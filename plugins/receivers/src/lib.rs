@@ -8,15 +8,18 @@
 
 mod acknowledgement;
 mod check;
+mod compatibility;
 mod contact;
 mod declared;
 mod delivery;
 mod destination;
+mod empty;
 mod form;
 mod http;
 mod kinds;
 mod markup;
 mod message;
+mod oauth2;
 mod receipt;
 mod scoped;
 mod setting;
@@ -34,6 +37,7 @@ pub use check::{check_file, check_url};
 pub use contact::ContactUse;
 pub use declared::{GLOBAL, HTTP_CONFIG, RECEIVER, URL, secret};
 pub use delivery::Delivery;
+pub use empty::remove_empty_settings;
 pub use form::{Field, Form, forms};
 pub use http::{Http, HttpResponse, call, url};
 pub use kinds::pagerduty_rest_url;
@@ -57,6 +61,8 @@ pub struct Integration {
     /// Keys set by the integration itself, as opposed to `global`.
     own_keys: Vec<&'static str>,
     http: Http,
+    /// The templates that route labels can call.
+    library: Library,
     target: scoped::TargetCache,
     /// Set if it is a copy that reaches one person.
     contact: Option<&'static contact::Carrier>,
@@ -182,9 +188,11 @@ impl<'a> ReceiverDecoder<'a> {
             settings,
             own_keys,
             http,
+            library: self.library.clone(),
             target: scoped::TargetCache::default(),
             contact: None,
         };
+        compatibility::warn(table, kind.key);
         check::combinations(table, &integration);
         integration
     }

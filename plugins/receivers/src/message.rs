@@ -10,6 +10,7 @@ use alerts::{
     template::{self, RenderContext, fields, pairs, time_value},
 };
 use client::scrub::{self, Redactor};
+use endpoint::Token;
 use model::WallTime;
 use reqwest::{Method, RequestBuilder};
 use serde_json::Value;
@@ -20,6 +21,7 @@ use crate::{
     Delivery, Integration, Policy, TEST_ALERT_NAME,
     http::{HttpResponse, call},
     markup::{MENTION_KINDS, escape_markdown, sanitize_annotations},
+    oauth2::TokenSource,
     setting::{BLANK, Param, Setting},
 };
 
@@ -40,6 +42,8 @@ pub struct RenderedMessage {
     pub(crate) policy: Option<Policy>,
     /// The reason why `policy` has rejected a request.
     rejection: OnceLock<String>,
+    /// The token of `http_config.oauth2`, which [`Self::send`] gets first.
+    token: OnceLock<Token>,
 }
 
 /// Returns the labels or annotations shared by all alerts of a notification.
@@ -97,6 +101,7 @@ impl RenderedMessage {
             requests,
             policy: None,
             rejection: OnceLock::new(),
+            token: OnceLock::new(),
         };
         if rendered_message.is_firing() && !rendered_message.notification.secret.is_empty() {
             rendered_message.acknowledge_url = format!(
@@ -109,16 +114,26 @@ impl RenderedMessage {
         let has_templates = rendered_message.integration.settings.values().any(|setting| {
             !matches!(setting, Setting::Plain(_) | Setting::Secret(_) | Setting::File(_))
         });
-        let (data, mut context) = (
-            if has_templates { rendered_message.data() } else { template::Value::Nil },
-            RenderContext::new(now, &rendered_message.external_url),
-        );
+        let mut context = RenderContext::new(now, &rendered_message.external_url);
+        rendered_message.render_route_labels(&mut context);
+        let data = if has_templates { rendered_message.data() } else { template::Value::Nil };
         for (key, setting) in &rendered_message.integration.settings {
             let mut errors = Vec::new();
             rendered_message.values.insert(key, setting.value(&data, &mut context, &mut errors)?);
             rendered_message.template_errors.extend(errors.pop().map(|reason| (*key, reason)));
         }
         Ok(rendered_message)
+    }
+
+    fn render_route_labels(&mut self, context: &mut RenderContext) {
+        let sources = std::mem::take(&mut self.notification.route_labels);
+        if sources.is_empty() {
+            return;
+        }
+        let library = &self.integration.library;
+        let (rendered, failure) = library.render_route_labels(&sources, &self.data(), context);
+        self.notification.route_labels = rendered;
+        self.template_errors.extend(failure.map(|reason| ("route.labels", reason)));
     }
 
     /// Applies an address policy to every connection, except to the mail server of `global`.
@@ -198,6 +213,7 @@ impl RenderedMessage {
             ("Status", status(self.is_firing()).into()),
             ("Alerts", alerts.collect::<Vec<_>>().into()),
             ("GroupLabels", pairs(&self.notification.group_labels)),
+            ("RouteLabels", pairs(&self.notification.route_labels)),
             ("CommonLabels", pairs(&common(&self.notification, |alert| &alert.labels))),
             ("CommonAnnotations", pairs(&common(&self.notification, |alert| &alert.annotations))),
             ("ExternalURL", (*self.external_url).into()),
@@ -215,17 +231,38 @@ impl RenderedMessage {
             let reason = "the timeout expired before the request could be sent".to_owned();
             return Delivery::without_response(Outcome::NotSent(reason, None));
         }
+        let tokens = self.token_source();
+        if let Some(tokens) = &tokens {
+            // The other half is for the request, whose outcome a timeout would leave unknown.
+            let limit = deadline.saturating_duration_since(Instant::now()) / 2;
+            match tokens.token(limit).await {
+                Ok(token) => drop(self.token.set(token)),
+                Err(outcome) => return Delivery::without_response(outcome),
+            }
+        }
         let sending = scrub::scope(async {
             scrub::record(|sent| self.add_credentials(sent));
             self.exchange().await
         });
         Delivery::without_response(match timeout_at(deadline, sending).await {
             Ok(Ok(delivery)) => return delivery,
-            Ok(Err(outcome)) => self.rejection.get().cloned().map_or(outcome, Outcome::Refused),
+            Ok(Err(outcome)) => match (self.rejection.get(), tokens.as_ref().zip(self.token.get()))
+            {
+                (Some(reason), _) => Outcome::Refused(reason.clone()),
+                (None, Some((tokens, token))) => tokens.after_failure(token, outcome),
+                (None, None) => outcome,
+            },
             Err(_) => {
                 Outcome::Unknown(format!("no response within {}", self.integration.channel.timeout))
             }
         })
+    }
+
+    /// Email inherits `http_config` from `global` like any kind, but sends no HTTP request.
+    fn token_source(&self) -> Option<TokenSource> {
+        let is_http = self.integration.kind.key != "email_configs";
+        let oauth2 = self.integration.http.oauth2.clone().filter(|_| is_http)?;
+        Some(TokenSource { oauth2, policy: self.policy.clone() })
     }
 
     /// Calls the kind's function for the notification's purpose.
@@ -301,8 +338,14 @@ impl RenderedMessage {
 
     /// True if the text comes from a built-in template without markup, so it must be escaped.
     pub(crate) fn is_plain(&self, key: &str) -> bool {
-        matches!(self.integration.settings.get(key), Some(Setting::Template(_)))
-            || self.has_failed(key)
+        let setting = match self.integration.settings.get(key) {
+            // Jira's texts are mappings.
+            Some(Setting::Object(fields)) => {
+                fields.iter().find(|(name, _)| name == "template").map(|(_, text)| text)
+            }
+            other => other,
+        };
+        matches!(setting, Some(Setting::Template(_))) || self.has_failed(key)
     }
 
     /// Returns a text as Markdown: a built-in text is escaped, and a custom one keeps its markup.
@@ -346,7 +389,10 @@ impl RenderedMessage {
     }
 
     pub(crate) fn request(&self, method: Method, url: &str) -> RequestBuilder {
-        let request = (self.requests)(method.clone(), url);
+        let mut request = (self.requests)(method.clone(), url);
+        if let Some(token) = self.token.get() {
+            request = request.bearer_auth(token.value.expose());
+        }
         let Some(policy) = &self.policy else { return request };
         policy.apply(&self.integration, request).unwrap_or_else(|reason| {
             let _ = self.rejection.set(reason);

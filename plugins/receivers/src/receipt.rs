@@ -60,6 +60,12 @@ impl ServiceReceipt {
         Self::require(response, "/ok", is_ok)
     }
 
+    /// Requires status 202, or a `status` field that says the same.
+    pub(crate) fn from_acceptance(response: &HttpResponse) -> Result<Self, Outcome> {
+        let says_so = matches!(response.json()["status"].as_str(), Some("accepted" | "success"));
+        Self::require(response, "/status", response.status == 202 || says_so)
+    }
+
     /// Accepts a rejection that has one of these phrases, with which a service says that the request is not needed.
     pub(crate) fn from_rejection(response: &HttpResponse, phrases: &[&str]) -> Option<Self> {
         let is_rejection = (400..500).contains(&response.status) && !response.is_web_page();

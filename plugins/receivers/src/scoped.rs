@@ -20,7 +20,7 @@ use reqwest::RequestBuilder;
 use tokio::time::Instant;
 use url::Url;
 
-use crate::{Integration, ReceiverDecoder, http::Pems, kinds::Kind};
+use crate::{Integration, ReceiverDecoder, http::Pems, kinds::Kind, setting::Setting};
 
 /// The client for the latest origin of an integration, and the certificates that it was built with.
 pub(crate) type TargetCache = Mutex<Option<(url::Origin, Pems, TargetClient)>>;
@@ -42,6 +42,10 @@ impl fmt::Debug for Policy {
 }
 
 impl Policy {
+    pub(crate) fn client(&self) -> &Arc<Client> {
+        &self.0
+    }
+
     /// Moves a request that has no body yet to a client that connects only to allowed addresses.
     pub(crate) fn apply(
         &self,
@@ -106,8 +110,14 @@ impl ReceiverDecoder<'_> {
         if kind.key == "email_configs" && table.raw("smarthost").is_none() {
             decoder.globals.clone_from(&self.mail_globals);
         }
+        // The shared token may be valid for any mailbox of the organisation.
+        if kind.key == "email_configs" && table.raw("auth_username").is_some() {
+            decoder.globals.remove("smtp_oauth2");
+        }
         let mut integration = decoder.integration(table, kind, name, None);
-        if integration.http.has_proxy() {
+        let has_token_proxy = integration.own_keys.contains(&"oauth2")
+            && matches!(integration.settings.get("oauth2"), Some(Setting::OAuth2(own)) if own.has_proxy());
+        if integration.http.has_proxy() || has_token_proxy {
             let detail = "a receiver with a `scope` cannot use a proxy, which would bypass the address policy";
             table.problem("http_config", detail);
         }

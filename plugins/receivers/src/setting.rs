@@ -1,9 +1,10 @@
 //! Turns the values of an integration's keys into settings: compiled templates, files and plain values.
 
-use std::path::PathBuf;
+use std::{path::PathBuf, sync::Arc};
 
 use alerts::template::{self, RenderContext, Template};
 use client::SecretString;
+use endpoint::OAuth2;
 use model::{
     decode::word,
     kind::{Blank, Key, Table, ValueType, schema::of_value},
@@ -16,7 +17,7 @@ use crate::{
     declared::{URL, in_global},
     http::Tls,
     kinds::Kind,
-    path, read,
+    oauth2, path, read,
 };
 
 /// Error for a template whose output is blank.
@@ -34,6 +35,7 @@ pub(crate) enum Setting {
     List(Vec<Self>),
     Object(Vec<(String, Self)>),
     Tls(Tls),
+    OAuth2(Arc<OAuth2>),
 }
 
 /// A key of a kind, together with the `NAME_file` key that may replace it.
@@ -127,7 +129,12 @@ impl Param {
     ) -> Option<Setting> {
         let name = self.key.name;
         if matches!(self.key.value_type, ValueType::Object(_)) {
-            return table.table(name).map(|tls| Setting::Tls(Tls::decode(&tls, decoder.base)));
+            let section = table.table(name)?;
+            return if name.ends_with("oauth2") {
+                oauth2::decode(&section, decoder.base).map(Setting::OAuth2)
+            } else {
+                Some(Setting::Tls(Tls::decode(&section, decoder.base)))
+            };
         }
         let compile = |value| {
             self.compile(&value, decoder, is_html)
@@ -239,7 +246,7 @@ impl Setting {
                 .iter()
                 .map(|(name, one)| Ok((name.clone(), one.value(data, context, errors)?)))
                 .collect::<Result<_, String>>()?,
-            Self::Tls(_) => Value::Null,
+            Self::Tls(_) | Self::OAuth2(_) => Value::Null,
         })
     }
 }

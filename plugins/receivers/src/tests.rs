@@ -1,10 +1,12 @@
 //! Receivers against mock services on loopback.
 
+mod alertmanager;
 mod chat;
 mod checks;
 mod follow_up;
 mod jira;
 mod mail;
+mod oauth2;
 mod receipts;
 mod scoped;
 mod services;
@@ -58,6 +60,7 @@ fn notification(group: &str, alerts: Vec<Alert>) -> Notification {
         group_id: group.to_owned(),
         group_key: String::new(),
         group_labels: labels([("alertname", "Disk")]),
+        route_labels: alerts::Labels::new(),
         is_open: alerts.iter().any(Alert::is_firing),
         alerts: alerts.into_iter().map(|one| (Fingerprint::of(&one.labels), one)).collect(),
         secret: "key".to_owned(),

@@ -34,6 +34,7 @@ pub(super) fn apply(context: &mut Context<'_>, sequence: Sequence, update: &Acti
         faults: Vec::new(),
         ended_faults: Vec::new(),
         reason_code: None,
+        lifecycle: model::lifecycle::LifecycleOrigin::Derived,
         action: Some(Box::new(update.clone())),
     };
     events::append(context, event);

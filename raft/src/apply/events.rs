@@ -3,10 +3,12 @@
 use std::sync::Arc;
 
 use model::{
-    HealthStatus, Metrics, Resource,
+    HealthStatus, Metrics, Owner, Resource,
     event::{DESCRIPTION_RULES, DecidedFrom, Event, EventKind},
     fault::{EndedFault, Ending},
     health::{self, Input},
+    infrastructure,
+    lifecycle::{LIFECYCLE_RULES, LifecycleOrigin},
 };
 
 use super::{Context, changes, parents, uptime};
@@ -104,6 +106,7 @@ pub(super) fn next_event(
         faults,
         ended_faults,
         reason_code: resource.state.health.tracks_faults().then(|| resource.reason_code()),
+        lifecycle: lifecycle_origin(resource, context.rules()),
     }
 }
 
@@ -115,6 +118,16 @@ pub(super) fn append(context: &mut Context<'_>, event: Event) {
     context.put(index, &offset.0);
     let record = OutboxRecord { at: context.now(), event };
     context.put(context.keys.number(Kind::Outbox, offset.0), &record);
+}
+
+fn lifecycle_origin(resource: &Resource, rules: u32) -> LifecycleOrigin {
+    let is_provisioned = infrastructure::is_root(resource.id())
+        && matches!(resource.identity.owner, Owner::Source(_));
+    if is_provisioned && rules >= LIFECYCLE_RULES {
+        LifecycleOrigin::Provisioned
+    } else {
+        LifecycleOrigin::Derived
+    }
 }
 
 fn previous_of(kind: EventKind, resource: &Resource) -> Option<HealthStatus> {

@@ -53,6 +53,24 @@ impl Source {
     }
 }
 
+impl Settings {
+    /// Returns the redacted URLs to which alerts are forwarded. It runs the discoveries, because only the node that
+    /// forwards has their results.
+    pub async fn alertmanager_urls(&self) -> Vec<String> {
+        let mut urls = Vec::new();
+        for server in &self.alertmanagers {
+            // A URL in a file is a secret as a whole.
+            let url = server.url.as_deref().unwrap_or(model::redact::REDACTED);
+            urls.push(model::redact::url(url));
+        }
+        for group in &self.discovered_alertmanagers {
+            let found = group.discover_once().await;
+            urls.extend(found.iter().map(|url| model::redact::url(url.as_str())));
+        }
+        urls
+    }
+}
+
 /// Records the outcome of a request. Returns false if it should be retried.
 pub(crate) fn record_outcome(outcome: &Outcome, name: &str, failing: &Failing) -> bool {
     let Some(reason) = outcome.error() else {

@@ -73,10 +73,13 @@ pub use people::{ContactOption, PEOPLE_RULES, knows_people};
 pub use preview::Draft;
 pub use query::AlertingError;
 use raft::Shards;
-pub use receivers::{GLOBAL, Policy, RECEIVER, forms, pagerduty_rest_url, read as read_template};
+pub use receivers::{
+    GLOBAL, Policy, RECEIVER, forms, pagerduty_rest_url, read as read_template,
+    remove_empty_settings,
+};
 pub use registry::{ReceiverError, ReceiverStatus};
 pub use reroutes::{Reroute, reroutes, reroutes_among};
-pub use rules::Evaluations;
+pub use rules::{Evaluations, add_external_labels};
 pub use settings::{
     ALERTMANAGER_KEYS, Alertmanager, Contact, DeclaredTeam, KEYS, OtherReceivers, Settings,
     SettingsContext,
@@ -89,7 +92,7 @@ use tokio::{
     time::Instant,
 };
 use tokio_util::sync::CancellationToken;
-pub use uptime::{ObjectiveStatus, Outage, Summary};
+pub use uptime::{Infrastructures, ObjectiveStatus, Outage, Summary};
 pub use user_change::UserChange;
 
 /// Time that shutdown waits for in-flight notifications, so that the next leader need not send them again.

@@ -229,7 +229,7 @@ fn could_fire_for_gap(rule: &Rule, since_gap: Millis) -> bool {
 
 /// Routes written for Alertmanager rely on the external labels. Those that the scope tests could move the alert out of
 /// it, and are left out.
-pub(crate) fn add_external_labels(labels: &mut Labels, settings: &Settings, scope: &Scope) {
+pub fn add_external_labels(labels: &mut Labels, settings: &Settings, scope: &Scope) {
     for (name, value) in &settings.external_labels {
         if scope.matchers().iter().all(|matcher| matcher.name != *name) {
             labels.entry(name.clone()).or_insert_with(|| value.clone());

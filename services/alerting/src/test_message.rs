@@ -160,7 +160,8 @@ async fn test(
     };
 
     let mut outcome = Outcome::Sent;
-    if channel.opens_incidents {
+    // incident.io opens one alert for each of ours, instead of one incident for the group.
+    if channel.opens_incidents || channel.kind() == "incidentio" {
         (alert.active, alert.ended) = (None, now);
         let mut resolved = Notification::standalone(&id, receiver, &channel.name, alert);
         resolved.service.id = delivery.service_id;

@@ -1,6 +1,7 @@
 //! Uptime reports and error budgets of service level objectives.
 
 mod hours;
+mod infrastructures;
 mod ratios;
 mod spent;
 mod timelines;
@@ -24,6 +25,7 @@ use series::Scope;
 use tokio::time::sleep;
 
 use crate::{AlertingError, Pager, Settings, Shared, leader_state::LeaderState};
+pub use infrastructures::Infrastructures;
 use timelines::Timelines;
 
 /// Maximum number of outages in a summary. The longest ones are listed.
@@ -35,6 +37,8 @@ const BUDGET_INTERVAL: Duration = Duration::from_secs(30);
 pub struct Summary {
     /// Totals of each resource, including removed ones.
     pub resources: Vec<(ResourceId, ResourceType, UptimeTotals)>,
+    /// The same totals, for the resources that belong to an infrastructure.
+    pub infrastructures: Infrastructures,
     /// The longest outages, newest first.
     pub outages: Vec<Outage>,
     /// Total number of outages.
@@ -87,6 +91,7 @@ impl Summary {
     fn add(&mut self, id: &ResourceId, kind: ResourceType, tenure: &Tenure<'_>, spans: Vec<Span>) {
         let uptime_totals = UptimeTotals::of(&spans, WallTime(0));
         self.resources.push((id.clone(), kind, uptime_totals));
+        self.infrastructures.add(id, tenure.labels, uptime_totals);
         for status in
             self.objectives.iter_mut().filter(|status| selects(&status.objective, kind, tenure))
         {

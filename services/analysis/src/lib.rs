@@ -28,10 +28,10 @@ mod threads;
 pub mod view;
 mod worker;
 
-use std::{io, sync::Arc, thread::JoinHandle};
+use std::{collections::BTreeMap, io, sync::Arc, thread::JoinHandle};
 
 use history::History;
-use model::WallTime;
+use model::{ResourceId, WallTime};
 use parking_lot::Mutex;
 use raft::Shards;
 use serde::{Deserialize, Serialize};
@@ -54,6 +54,9 @@ pub struct Recommendations {
     pub items: Vec<recommend::Recommendation>,
     /// The reason why some may be missing.
     pub warning: Option<String>,
+    /// The footprints of Kubernetes workloads, including those without advice. Version 0.4.0 does not send this.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub footprints: BTreeMap<ResourceId, recommend::Footprint>,
 }
 
 /// Handle to this node's analysis service. Cheap to clone.

@@ -3,12 +3,16 @@
 //! Invariant: the series of one resource are in memory at a time; everything else is a summary of bounded size.
 
 mod failures;
+mod footprints;
 mod requests;
 mod sizes;
 mod smart;
 mod workloads;
 
-use std::{collections::HashSet, sync::Arc};
+use std::{
+    collections::{BTreeMap, HashSet},
+    sync::Arc,
+};
 
 use analysis::{MINUTE, Point, rightsizing::Change};
 use model::{Resource, ResourceId};
@@ -16,6 +20,7 @@ use serde::{Deserialize, Serialize};
 use series::{Labels, Matcher, NAME, Operator, Samples};
 use xxhash_rust::xxh3::Xxh3;
 
+pub use self::footprints::Footprint;
 use crate::reader::{Interrupted, Reader};
 
 /// Maximum number of recommendations. The least urgent ones are dropped.
@@ -53,6 +58,9 @@ pub struct Recommendation {
     pub patch: Option<String>,
     /// The shell command that applies the patch.
     pub command: Option<String>,
+    /// The result of [`Footprint::freed`] for all the changes. Version 0.4.0 does not send this.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub freed: Option<f64>,
 }
 
 /// A change to a request or limit, in Kubernetes' notation.
@@ -82,22 +90,35 @@ struct Scan<'a> {
     now: i64,
 }
 
-/// Returns the recommendations, most urgent first.
+/// The result of one pass.
+pub(crate) struct Scanned {
+    /// The recommendations, most urgent first.
+    pub(crate) items: Vec<Recommendation>,
+    pub(crate) footprints: BTreeMap<ResourceId, Footprint>,
+}
+
+/// Examines the history once.
 pub(crate) fn scan(
     reader: &Reader<'_>,
     resources: &[Arc<Resource>],
     now: i64,
-) -> Result<Vec<Recommendation>, Interrupted> {
+) -> Result<Scanned, Interrupted> {
     let scan = Scan { reader, resources, ids: resources.iter().map(|one| one.id()).collect(), now };
     let mut all = failures::memory(&scan)?;
     all.extend(failures::restarts(&scan)?);
     all.extend(smart::drives(&scan)?);
-    let workloads = workloads::read(&scan)?.into_iter();
-    all.extend(workloads.filter_map(|one| requests::recommend(&scan, &one)));
+    let workloads = workloads::read(&scan)?;
+    let footprints = footprints::read(&scan, &workloads)?;
+    for observed in workloads {
+        let Some(mut advice) = requests::recommend(&scan, &observed) else { continue };
+        let footprint = advice.resource_id.as_ref().and_then(|id| footprints.get(id));
+        advice.freed = footprint.map(|footprint| footprint.freed_by(&advice.changes));
+        all.push(advice);
+    }
     all.extend(sizes::recommend(&scan)?);
     all.sort_by_key(|one| (!one.is_warning, one.finding == requests::NOT_ENOUGH_DATA));
     all.truncate(MAX_RECOMMENDATIONS);
-    Ok(all)
+    Ok(Scanned { items: all, footprints })
 }
 
 impl Scan<'_> {

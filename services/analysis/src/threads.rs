@@ -69,10 +69,10 @@ fn scan(shared: &Shared) {
         let (settings, before, now) = (shared.settings(), reader::cpu_time(), shared.shards.now());
         let reader = if settings.is_enabled { shared.reader() } else { Err(Interrupted) };
         let scanned = reader.and_then(|reader| {
-            let items = recommend::scan(&reader, &shared.resources(), now.0)?;
-            Ok((items, reader.store_error.into_inner()))
+            let found = recommend::scan(&reader, &shared.resources(), now.0)?;
+            Ok((found, reader.store_error.into_inner()))
         });
-        let Ok((items, warning)) = scanned else {
+        let Ok((recommend::Scanned { items, footprints }, warning)) = scanned else {
             shared.budget.sleep(RETRY_DELAY.min(settings.interval));
             continue;
         };
@@ -84,7 +84,8 @@ fn scan(shared: &Shared) {
         }
         debug!(recommendations = items.len(), "scanned for recommendations");
         let computed_at: Option<WallTime> = Some(now);
-        *shared.recommendations.lock() = Arc::new(Recommendations { computed_at, items, warning });
+        *shared.recommendations.lock() =
+            Arc::new(Recommendations { computed_at, items, warning, footprints });
         let pause = reader::cpu_time().saturating_sub(before) * SCAN_PAUSE_FACTOR;
         // A shorter interval than the default shortens the pause in proportion.
         let pause = pause.mul_f64((settings.interval.as_secs_f64() / 60.0).min(1.0));

@@ -11,6 +11,7 @@ use client::secrets::Secret;
 use model::{Revision, decode::Cache};
 use pager::OtherReceivers;
 use serde_json::{Value, json};
+use series::Scope;
 use tokio::time::sleep;
 use tracing::debug;
 
@@ -177,6 +178,21 @@ impl Active {
     /// Returns the objects of a kind, except for secrets and custom resources.
     pub fn objects(&self, kind: &'static Kind) -> impl Iterator<Item = &Object> {
         self.composed.objects.iter().filter(move |object| object.kind == kind)
+    }
+
+    /// Returns the queries of the line charts of all dashboards, each with the scope of its dashboard.
+    #[must_use]
+    pub fn chart_queries(&self) -> Vec<(String, Scope)> {
+        let mut all = Vec::new();
+        for dashboard in self.objects(kind::DASHBOARDS) {
+            let scope = dashboard.scope();
+            let panels = dashboard.document["panels"].as_array().into_iter().flatten();
+            let charts = panels.filter(|panel| panel["kind"] == "line");
+            let queries = charts.filter_map(|panel| panel["queries"].as_array()).flatten();
+            let texts = queries.filter_map(|query| query["expr"].as_str());
+            all.extend(texts.map(|text| (text.to_owned(), scope.clone())));
+        }
+        all
     }
 
     /// Returns the errors that `self` has and `before` does not.

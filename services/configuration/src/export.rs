@@ -21,6 +21,9 @@ use crate::{
     stored::{self, ApiObject},
 };
 
+/// A receiver's keys in which any value may be a credential, whatever its name.
+const SECRET_MAPS: [&str; 3] = ["endpoint_params", "http_headers", "proxy_connect_header"];
+
 /// An object without its credentials.
 struct Extracted {
     document: Value,
@@ -132,7 +135,7 @@ fn may_hold_key(mapping: &Mapping<'_>) -> bool {
         .filter(|key| !matches!(key.value_type, ValueType::Object(_) | ValueType::List(..)));
     let mut written = leaves.filter_map(|key| Some((key.name, mapping.values.get(key.name)?)));
     written.any(|(key, value)| {
-        key == "http_headers" || key == "payload" && has_text(value) || has_key(value)
+        SECRET_MAPS.contains(&key) || key == "payload" && has_text(value) || has_key(value)
     })
 }
 

@@ -129,6 +129,10 @@ impl Reader {
     ) -> Vec<String> {
         if self.is_recording {
             let (errors, warnings) = config::prometheus::values(file, &mut |value, problems| {
+                // Before the recording, so that nodes of older versions can decode it too.
+                if matches!(section, Section::Alerts) {
+                    pager::remove_empty_settings(value);
+                }
                 let mut included = self.included.borrow_mut();
                 match section {
                     Section::Alerts => included.alerts.insert(key(file), value.clone()),

@@ -2,6 +2,7 @@
 //!
 //! Invariant: no method returns a credential or the value of a secret.
 
+mod content;
 mod secret_users;
 mod write;
 

@@ -78,6 +78,9 @@ impl Resolver<'_> {
             global: outer.global.clone(),
             receivers: Vec::new(),
         };
+        if mapping.at.ends_with("/smtp_oauth2") {
+            inner = self.inheriting(outer, &|key| key.global == Some("smtp_oauth2"));
+        }
         if mapping.declares("global") {
             inner.global =
                 values.get("global").and_then(Value::as_object).cloned().unwrap_or_default();

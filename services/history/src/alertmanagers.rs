@@ -41,10 +41,21 @@ impl Alertmanagers {
         let failover = Failover { shared: &history.0, owner: Owner::Alertmanagers };
         loop {
             found.refresh(&self.name, &self.discoveries, Some(failover)).await;
-            let all: BTreeSet<_> = found.targets().filter_map(|labels| self.url(labels)).collect();
-            urls.send_replace(all.into_iter().take(MAX_SERVERS).collect());
+            urls.send_replace(self.urls(&found));
             sleep(found.pause(REFRESH_INTERVAL)).await;
         }
+    }
+
+    /// Returns the URL for alerts of each server that this node finds now.
+    pub async fn discover_once(&self) -> BTreeSet<Url> {
+        let mut found = Discovered::default();
+        found.refresh(&self.name, &self.discoveries, None).await;
+        self.urls(&found)
+    }
+
+    fn urls(&self, found: &Discovered) -> BTreeSet<Url> {
+        let all: BTreeSet<_> = found.targets().filter_map(|labels| self.url(labels)).collect();
+        all.into_iter().take(MAX_SERVERS).collect()
     }
 
     fn url(&self, found: &Labels) -> Option<Url> {

@@ -19,8 +19,8 @@ use std::sync::{
 
 use parking_lot::Mutex;
 use promql::{Error, Query, Steps};
-use series::Version;
-use tokio::runtime::Handle;
+use series::{Scope, Version};
+use tokio::{runtime::Handle, sync::watch};
 use tracing::warn;
 
 use crate::{QueryContext, settings::cache::CacheSettings};
@@ -50,6 +50,8 @@ pub(crate) struct Cache {
     memory: Mutex<Memory>,
     redis: Option<Redis>,
     in_flight: request::InFlight,
+    /// The queries to warm, with their variables, and the scope of each.
+    charts: watch::Sender<Vec<(String, Scope)>>,
     counts: Counts,
 }
 
@@ -67,6 +69,7 @@ impl Cache {
             memory: Mutex::new(Memory::new(if settings.enabled { memory / 16 } else { 0 })),
             redis,
             in_flight: request::InFlight::default(),
+            charts: watch::Sender::new(Vec::new()),
             counts: Counts::default(),
         }
     }

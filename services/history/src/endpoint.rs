@@ -3,7 +3,8 @@
 #[cfg(test)]
 mod tests;
 
-use reqwest::{Method, RequestBuilder};
+use client::http::describe_chain;
+use reqwest::{Method, RequestBuilder, Response};
 use url::Url;
 
 pub use ::endpoint::body;
@@ -25,5 +26,14 @@ impl Endpoint {
     /// Fails if a file is unusable. The error names the file.
     pub async fn request(&self, method: Method, url: Url) -> Result<RequestBuilder, String> {
         self.access.request(method, url).await
+    }
+
+    /// Sends a request from [`Self::request`], and discards an OAuth 2.0 token that the server rejects.
+    ///
+    /// # Errors
+    ///
+    /// Fails if there is no response.
+    pub async fn send(&self, request: RequestBuilder) -> Result<Response, String> {
+        self.access.send(request).await.map_err(describe_chain)
     }
 }

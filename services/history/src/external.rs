@@ -12,6 +12,7 @@ mod losses;
 mod periods;
 mod queue;
 mod quotas;
+mod read_back;
 mod recent;
 mod relay;
 mod reports;
@@ -118,6 +119,7 @@ async fn run(shared: Arc<Shared>) {
             tokio::join!(
                 send::run(&shared, &receiver),
                 watermark::monitor(&shared),
+                read_back::run(&shared),
                 quotas::run(&shared),
                 reports::run(&shared)
             );

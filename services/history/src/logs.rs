@@ -7,13 +7,13 @@
 mod request;
 mod store;
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use futures_util::FutureExt;
 use logquery::{Count, Error, Line, Operation, Search, Selection};
 use model::{Millis, WallTime};
 use series::{Labels, Scope};
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 use crate::{History, failover::Outbound};
 pub(crate) use request::LogRequest;
@@ -21,6 +21,8 @@ pub use store::LogStore;
 
 /// Shorter than the 30 s for which the dashboard and the command line wait, so that they show the reason.
 const MAX_USER_TIMEOUT: Millis = Millis::from_secs(25);
+/// A successful check of a store's settings is repeated after this time, because its indices change.
+const CHECK_INTERVAL: Duration = Duration::from_secs(300);
 
 /// A query of one store.
 #[derive(Debug, Clone)]
@@ -143,8 +145,12 @@ impl History {
         let route = &store.traffic.route;
         let limit =
             if query.user.is_some() { store.timeout.min(MAX_USER_TIMEOUT) } else { store.timeout };
-        if let Ok(response) = timeout(limit.as_duration(), route.send(&self.0, &request)).await {
-            return response.map_err(|error| Error::Store(error.to_string()))?;
+        let exchange = async {
+            Box::pin(self.check_log_settings(query)).await?;
+            self.send_to_log_store(store, &request).await
+        };
+        if let Ok(response) = timeout(limit.as_duration(), exchange).await {
+            return response;
         }
         // A team's expensive rule must not page those who run the store.
         let is_team_rule = query.user.is_none() && !query.scope.is_all();
@@ -152,5 +158,26 @@ impl History {
             return Err(Error::Query(format!("the query takes longer than {limit}")));
         }
         Err(Error::Store(format!("no response within {limit}")))
+    }
+
+    async fn check_log_settings(&self, query: &LogQuery) -> Result<(), Error> {
+        let store = &query.store;
+        let checked_at = *store.traffic.checked_at.lock();
+        if checked_at.is_some_and(|at| at.elapsed() < CHECK_INTERVAL) {
+            return Ok(());
+        }
+        let Some(check) = query.search()?.settings_check() else { return Ok(()) };
+        self.send_to_log_store(store, &LogRequest::new(store, Some(check))).await?;
+        *store.traffic.checked_at.lock() = Some(Instant::now());
+        Ok(())
+    }
+
+    async fn send_to_log_store(
+        &self,
+        store: &LogStore,
+        request: &LogRequest,
+    ) -> Result<Vec<u8>, Error> {
+        let response = store.traffic.route.send(&self.0, request).await;
+        response.map_err(|error| Error::Store(error.to_string()))?
     }
 }

@@ -108,6 +108,7 @@ impl History {
         clock::register(&self.0);
         crate::external::register(&self.0);
         crate::scrape::listing::register(&self.0);
+        crate::scrape::discovery::known::register(&self.0);
         failover::register::<ScrapeRequest>(&self.0);
         failover::register::<DiscoveryRequest>(&self.0);
         failover::register::<WriteRequest>(&self.0);

@@ -11,7 +11,7 @@ use promql::{
 };
 use reqwest::{Method, Response, StatusCode, header::CONTENT_TYPE};
 use serde::{Deserialize, Serialize};
-use url::form_urlencoded::Serializer;
+use url::{Url, form_urlencoded::Serializer};
 
 use crate::{
     Endpoint, History, Shared, Unavailable, endpoint,
@@ -207,9 +207,29 @@ impl ReadRequest {
             let request = self.store.request(Method::POST, url).await?;
             request.header(CONTENT_TYPE, "application/x-www-form-urlencoded").body(form.clone())
         } else {
-            url.set_query(Some(form));
+            url.set_query(Some(&with_configured(form, &self.store.url)));
             self.store.request(Method::GET, url).await?
         };
-        client::http::send(request.timeout(*timeout)).await.map_err(describe_chain)
+        self.store.send(request.timeout(*timeout)).await
+    }
+}
+
+/// Adds the parameters of the configured URL. They come last, because in a POST request the body has precedence too.
+fn with_configured(form: &str, url: &Url) -> String {
+    match url.query() {
+        Some(configured) => format!("{form}&{configured}"),
+        None => form.to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_get_request_has_the_parameters_of_the_configured_url() {
+        let query = |url: &str| with_configured("limit=1", &url.parse().unwrap());
+        assert_eq!(query("http://store/?extra_label=env=prod"), "limit=1&extra_label=env=prod");
+        assert_eq!(query("http://store/"), "limit=1");
     }
 }

@@ -189,6 +189,9 @@ pub(crate) struct TargetStates {
     all: Mutex<BTreeMap<(String, Target), KnownTarget>>,
     /// By the name of the job; `None` while it has targets.
     empty_jobs: Mutex<HashMap<String, Option<NoTargets>>>,
+    /// By the name of the job, which may still have the targets of an earlier refresh.
+    discovery_errors: Mutex<HashMap<String, Option<String>>>,
+    discovered: discovery::known::KnownTargets,
     /// Limits the number of response bodies read concurrently.
     body_reads: Arc<Semaphore>,
     commits: OnceLock<commit::Queue>,
@@ -200,6 +203,8 @@ impl Default for TargetStates {
         Self {
             all: Mutex::default(),
             empty_jobs: Mutex::default(),
+            discovery_errors: Mutex::default(),
+            discovered: discovery::known::KnownTargets::default(),
             body_reads: Arc::new(Semaphore::new(16)),
             commits: OnceLock::new(),
             agents: agents::Registry::default(),
@@ -243,11 +248,11 @@ pub(crate) async fn next_slot(shared: &Shared, interval: Millis, phase: u64) -> 
 pub(crate) async fn run(shared: Arc<Shared>, mut jobs: watch::Receiver<Arc<Job>>) {
     let (mut found, mut was_truncated) = (Discovered::default(), false);
     let mut running: HashMap<Target, watch::Sender<Plan>> = HashMap::new();
+    let mut job = Arc::clone(&jobs.borrow_and_update());
     loop {
-        let job = Arc::clone(&jobs.borrow_and_update());
+        let owner = Owner::Job { definition: job.definition };
         let update = async {
-            let failover =
-                Failover { shared: &shared, owner: Owner::Job { definition: job.definition } };
+            let failover = Failover { shared: &shared, owner };
             found.refresh(&job.name, &job.discoveries, Some(failover)).await;
             let max = job.max_targets();
             let (mut wanted, is_truncated) = target::plan(&job, found.targets(), max);
@@ -260,6 +265,8 @@ pub(crate) async fn run(shared: Arc<Shared>, mut jobs: watch::Receiver<Arc<Job>>
             }
             let reason = wanted.is_empty().then(|| NoTargets::of(&job, &found));
             shared.targets.empty_jobs.lock().insert(job.name.clone(), reason);
+            let error = found.error().map(str::to_owned);
+            shared.targets.discovery_errors.lock().insert(job.name.clone(), error);
             running.retain(|target, _| wanted.contains_key(target));
             for (target, plan) in wanted {
                 if let Some(plans) = running.get(&target) {
@@ -280,10 +287,14 @@ pub(crate) async fn run(shared: Arc<Shared>, mut jobs: watch::Receiver<Arc<Job>>
             changed = jobs.changed() => changed,
         };
         shared.targets.empty_jobs.lock().remove(&job.name);
+        shared.targets.discovery_errors.lock().remove(&job.name);
+        shared.targets.discovered.remove(owner, &job.name);
         if changed.is_err() {
             return;
         }
-        found = Discovered::default();
+        let next = Arc::clone(&jobs.borrow_and_update());
+        found = found.carry_over(&job, &next);
+        job = next;
     }
 }
 

@@ -14,7 +14,7 @@ use source_kubernetes::{ApiClient, RequestError};
 use url::form_urlencoded::byte_serialize;
 
 use crate::{
-    object::{Kind, text},
+    object::{Kind, items, text},
     secrets::SecretCache,
 };
 
@@ -102,6 +102,14 @@ impl Clusters {
 }
 
 impl Cluster {
+    /// True if the API server says that it does not have the kind. This needs no permission.
+    pub(crate) async fn is_uninstalled(&self, kind: Kind) -> bool {
+        match self.api.get(&kind.api_path()).await {
+            Ok(api) => items(&api["resources"]).iter().all(|one| one["name"] != kind.plural()),
+            Err(error) => error == RequestError::NotFound,
+        }
+    }
+
     /// Lists the objects of a kind in all watched namespaces. The list is complete, or it is an error.
     pub(crate) async fn list(&self, kind: Kind) -> Result<Vec<Value>, RequestError> {
         let named = &self.settings.namespaces;

@@ -5,7 +5,7 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use model::{ResourceSpec, selector::Selector};
+use model::{ResourceSpec, fault::FAULT_RULES, selector::Selector};
 use parking_lot::Mutex;
 use raft::Shards;
 use serde_json::Value;
@@ -21,7 +21,7 @@ use crate::{
     object::{Kind, OBJECTS, Object, describe},
     rejections::{self, ByKind},
     report::{Ignored, Report},
-    windows,
+    unused, windows,
 };
 
 /// A kind that has not been served for this long has no objects. A starting API server may also return 404.
@@ -71,6 +71,9 @@ impl<'a> Controller<'a> {
             let key = object.record_name();
             let rejection = if exclude.as_ref().is_some_and(|one| one.matches(&object.labels())) {
                 Some(("it matches the source's `exclude`".to_owned(), false))
+            } else if let Some((reason, is_alerted)) = unused::of_unapplied(&object) {
+                rejected.extend(is_alerted.then(|| rejections::entry(&object, &reason, false)));
+                Some((reason, false))
             } else {
                 let has_previous = unlisted.remove(&key).is_some();
                 let reason = self.store(&object, &mut records).await?;
@@ -85,6 +88,12 @@ impl<'a> Controller<'a> {
             } else {
                 let reasons = self.jobs.without_targets(&object).into_iter();
                 report.without_targets.extend(reasons.map(|reason| (kind, name.clone(), reason)));
+                let gaps = [self.jobs.discovery_error(&key), unused::of_monitor(&object)];
+                let reason = gaps.into_iter().flatten().collect::<Vec<_>>().join("; ");
+                if !reason.is_empty() {
+                    rejected.push(rejections::partial_entry(&object, &reason));
+                    report.partial.push((kind, name, reason));
+                }
             }
         }
         self.rejected.lock().insert(kind, rejected);
@@ -107,8 +116,21 @@ impl<'a> Controller<'a> {
         if self.shards.rules_version() < MIN_RULES_VERSION {
             return Err("custom resources are read once all nodes have been upgraded".to_owned());
         }
+        // A node of version 0.4.0 would not scrape its share of the targets.
+        if kind == Kind::ScrapeConfig && self.shards.rules_version() < FAULT_RULES {
+            let fact = "read once all nodes have been upgraded".to_owned();
+            report.facts.push((format!("{kind:?}"), fact));
+            return Ok(None);
+        }
+        let cluster = self.jobs.clusters.get(&self.source.id)?;
+        let mut listed = cluster.list(kind).await;
+        // Permissions are checked first, and a role from before the upgrade need not cover a kind that is not installed.
+        let is_forbidden = matches!(listed, Err(RequestError::Forbidden(_)));
+        if is_forbidden && kind.is_addition() && cluster.is_uninstalled(kind).await {
+            listed = Err(RequestError::NotFound);
+        }
         let since = self.missing_since.remove(&kind).unwrap_or_else(Instant::now);
-        let (fact, list) = match self.jobs.clusters.get(&self.source.id)?.list(kind).await {
+        let (fact, list) = match listed {
             Ok(all) => (format!("{} found", all.len()), Some(all)),
             Err(RequestError::NotFound) => {
                 self.missing_since.insert(kind, since);

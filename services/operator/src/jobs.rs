@@ -13,7 +13,7 @@ use tracing::warn;
 
 use crate::{
     cluster::Clusters,
-    monitors::{self, credentials},
+    monitors::{self, credentials, discoveries},
     object::{Kind, OBJECTS, Object, describe},
     rejections::Rejections,
 };
@@ -63,6 +63,13 @@ impl Jobs {
             },
         );
         reasons.collect()
+    }
+
+    /// Describes the first failing discovery of a monitor. The targets that it had found are still scraped.
+    pub(crate) fn discovery_error(&self, key: &str) -> Option<String> {
+        let all = self.monitors.lock();
+        let error = all.get(key)?.jobs.iter().find_map(|job| self.history.discovery_error(job))?;
+        Some(format!("its discovery fails: {error}"))
     }
 
     pub(crate) async fn run(&self) {
@@ -121,6 +128,14 @@ impl Jobs {
             credentials::add_secrets(&mut config, (object, endpoint), &cluster)
                 .await
                 .map_err(located)?;
+            if object.kind == Kind::ScrapeConfig {
+                for entry in discoveries::entries(&object.spec) {
+                    let discovery = &mut config[entry.key][entry.index];
+                    credentials::add_secrets(discovery, (object, entry.value), &cluster)
+                        .await
+                        .map_err(|reason| format!("{}{reason}", entry.at))?;
+                }
+            }
             let api: Arc<dyn KubernetesApi> = Arc::new(self.clusters.handle(&object.source));
             let (source, client) =
                 (object.cluster.clone(), Arc::clone(&self.clusters.shared.client));

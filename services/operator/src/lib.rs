@@ -18,6 +18,7 @@ mod report;
 mod secrets;
 mod source;
 mod status;
+mod unused;
 mod windows;
 
 use std::{collections::HashMap, sync::Arc};

@@ -1,9 +1,12 @@
-//! Translates a `ServiceMonitor`, `PodMonitor` or `Probe` to Prometheus's `scrape_configs`.
+//! Translates a `ServiceMonitor`, `PodMonitor`, `Probe` or `ScrapeConfig` to Prometheus's `scrape_configs`.
 //!
-//! Invariant: only listed fields are copied, so an author cannot set a file, a proxy or another discovery.
+//! Invariant: only listed fields are copied, so an author cannot set a file, a proxy or a cloud's discovery.
 
 pub(crate) mod credentials;
+pub(crate) mod discoveries;
 mod relabel;
+#[cfg(test)]
+mod tests;
 
 use history::NoTargets;
 use serde_json::{Value, json};
@@ -21,6 +24,7 @@ const FIELDS: &[&str] = &[
     "/trackTimestampsStaleness",
     "/followRedirects",
     "/enableHttp2",
+    "/enableCompression",
     "/scrapeProtocols",
     "/fallbackScrapeProtocol",
     "/scrapeNativeHistograms",
@@ -40,7 +44,12 @@ const FIELDS: &[&str] = &[
     "/tlsConfig/minVersion",
     "/tlsConfig/maxVersion",
 ];
-const RENAMED: [(&str, &str); 6] = [
+const RENAMED: [(&str, &str); 11] = [
+    ("/scrapeInterval", "/scrape_interval"),
+    ("/metricsPath", "/metrics_path"),
+    ("/enableHTTP2", "/enable_http2"),
+    ("/nameValidationScheme", "/metric_name_validation_scheme"),
+    ("/nameEscapingScheme", "/metric_name_escaping_scheme"),
     ("/interval", "/scrape_interval"),
     ("/path", "/metrics_path"),
     ("/scheme", "/scheme"),
@@ -49,8 +58,53 @@ const RENAMED: [(&str, &str); 6] = [
     ("/scrapeClassicHistograms", "/always_scrape_classic_histograms"),
 ];
 const PROXIES: [&str; 3] = ["/proxyUrl", "/prober/proxyUrl", "/oauth2/proxyUrl"];
+/// The keys whose values the Operator writes in another case.
+const CHOICES: [&str; 3] =
+    ["scheme", "metric_name_validation_scheme", "metric_name_escaping_scheme"];
+/// The fields that select targets or become relabeling steps.
+const STRUCTURE: &[&str] = &[
+    "/endpoints",
+    "/podMetricsEndpoints",
+    "/selector",
+    "/selectors",
+    "/namespaceSelector",
+    "/namespaces",
+    "/role",
+    "/jobLabel",
+    "/jobName",
+    "/targetLabels",
+    "/podTargetLabels",
+    "/portNumber",
+    "/targetPort",
+    "/filterRunning",
+    "/params",
+    "/module",
+    "/prober/url",
+    "/relabelings",
+    "/metricRelabelings",
+];
+/// The fields that only tune how Prometheus finds the same targets.
+const TUNING: &[&str] = &["/keepDroppedTargets", "/selectorMechanism", "/serviceDiscoveryRole"];
 
-/// Returns the endpoints with their locations. The spec of a `Probe` is its only endpoint.
+/// Returns the pointers of the fields that a job accounts for, within any of [`parts`].
+pub(crate) fn known_fields() -> Vec<String> {
+    let plain = [FIELDS, STRUCTURE, TUNING, discoveries::FIELDS].concat().into_iter();
+    let named = plain.chain(RENAMED.map(|(from, _)| from)).chain(credentials::fields());
+    let lists = discoveries::LISTS.map(|(name, _)| format!("/{name}"));
+    named.map(str::to_owned).chain(lists).collect()
+}
+
+/// Returns the spec and each of its endpoints and discoveries, with their locations.
+pub(crate) fn parts(object: &Object) -> Vec<(String, &Value)> {
+    let mut all = vec![("spec".to_owned(), &object.spec)];
+    if matches!(object.kind, Kind::ServiceMonitor | Kind::PodMonitor) {
+        all.extend(endpoints(object).unwrap_or_default());
+    }
+    all.extend(discoveries::entries(&object.spec).into_iter().map(|entry| (entry.at, entry.value)));
+    all
+}
+
+/// Returns the endpoints with their locations. The spec of a `Probe` or `ScrapeConfig` is its only endpoint.
 pub(crate) fn endpoints(object: &Object) -> Result<Vec<(String, &Value)>, String> {
     let key = match object.kind {
         Kind::ServiceMonitor => "endpoints",
@@ -71,9 +125,7 @@ pub(crate) fn scrape_config(
     watched: &[String],
 ) -> Result<Value, String> {
     let Object { namespace, name, spec, .. } = object;
-    if PROXIES.iter().any(|pointer| field(endpoint, pointer).is_some()) {
-        return Err("`proxyUrl` would bypass the address policy; remove it".to_owned());
-    }
+    reject_proxies(endpoint)?;
     let monitor = |prefix: &str, role: &str| {
         Ok::<_, String>(json!({
             "job_name": format!("{prefix}/{namespace}/{name}/{index}"),
@@ -85,18 +137,43 @@ pub(crate) fn scrape_config(
     let mut config = match object.kind {
         Kind::ServiceMonitor => monitor("serviceMonitor", "endpointslice")?,
         Kind::PodMonitor => monitor("podMonitor", "pod")?,
+        Kind::ScrapeConfig => {
+            let mut config = json!({
+                "job_name": format!("scrapeConfig/{namespace}/{name}"),
+                "relabel_configs": relabel::of_scrape_config(object),
+                "params": spec["params"],
+            });
+            discoveries::add(&mut config, object, watched)?;
+            config
+        }
         _ => probe(object, watched)?,
     };
     (config["scrape_interval"], config["scheme"]) = (json!("30s"), json!("http"));
+    copy_fields(&mut config, endpoint, spec);
+    config["metric_relabel_configs"] = relabel::of_samples(endpoint);
+    Ok(config)
+}
+
+fn reject_proxies(endpoint: &Value) -> Result<(), String> {
+    if PROXIES.iter().any(|pointer| field(endpoint, pointer).is_some()) {
+        return Err("`proxyUrl` would bypass the address policy; remove it".to_owned());
+    }
+    Ok(())
+}
+
+/// Copies [`FIELDS`] and [`RENAMED`] from an endpoint, or else from its spec.
+fn copy_fields(config: &mut Value, endpoint: &Value, spec: &Value) {
     let renamed = RENAMED.map(|(from, to)| (from, to.to_owned()));
     for (from, to) in FIELDS.iter().map(|from| (*from, snake_case(from))).chain(renamed) {
         if let Some(value) = field(endpoint, from).or_else(|| field(spec, from)) {
-            set(&mut config, &to, value.clone());
+            set(config, &to, value.clone());
         }
     }
-    config["scheme"] = text(&config["scheme"]).to_lowercase().into();
-    config["metric_relabel_configs"] = relabel::of_samples(endpoint);
-    Ok(config)
+    for key in CHOICES {
+        if let Some(Value::String(choice)) = config.get_mut(key) {
+            *choice = choice.to_lowercase().replace("allowutf8", "allow-utf-8");
+        }
+    }
 }
 
 fn probe(
@@ -129,21 +206,29 @@ fn discovery(role: &str, (own, spec): (&str, &Value), watched: &[String]) -> Res
     let selector = &spec["namespaceSelector"];
     let mut names: Vec<&str> = items(&selector["matchNames"]).iter().map(text).collect();
     if selector["any"] == true {
-        names = watched.iter().map(String::as_str).collect();
+        names.clear();
     } else if names.is_empty() {
         names.push(own);
-    } else {
-        names.retain(|name| {
-            is_name(name) && (watched.is_empty() || watched.iter().any(|one| one == name))
-        });
-        if !(1..=MAX_NAMESPACES).contains(&names.len()) {
-            return Err(format!(
-                "namespaceSelector: expected 1 to {MAX_NAMESPACES} namespaces that the source watches"
-            ));
-        }
     }
+    let names = namespaces("namespaceSelector", names, watched)?;
     let node = spec["attachMetadata"]["node"] == true;
     Ok(json!({"role": role, "namespaces": {"names": names}, "attach_metadata": {"node": node}}))
+}
+
+/// Restricts the namespaces that `key` names to the watched ones. An empty list means all.
+fn namespaces(key: &str, mut names: Vec<&str>, watched: &[String]) -> Result<Vec<String>, String> {
+    if names.is_empty() {
+        return Ok(watched.to_vec());
+    }
+    names.retain(|name| {
+        is_name(name) && (watched.is_empty() || watched.iter().any(|one| one == name))
+    });
+    if !(1..=MAX_NAMESPACES).contains(&names.len()) {
+        return Err(format!(
+            "{key}: expected 1 to {MAX_NAMESPACES} namespaces that the source watches"
+        ));
+    }
+    Ok(names.into_iter().map(str::to_owned).collect())
 }
 
 /// Words the reason in the terms of a monitor. Only ports are quoted, because annotations may be confidential.
@@ -155,6 +240,10 @@ pub(crate) fn explain(kind: Kind, reason: NoTargets) -> String {
     };
     let (label, values) = match reason {
         NoTargets::Failed(error) => return error,
+        NoTargets::NotFound if kind == Kind::ScrapeConfig => return "found no target".to_owned(),
+        NoTargets::Dropped { label, .. } if kind == Kind::ScrapeConfig => {
+            return format!("relabeling on `{label}` drops all targets");
+        }
         NoTargets::NotFound => return format!("found no {candidate}; check `namespaceSelector`"),
         NoTargets::Dropped { label, values } => (label, Vec::from_iter(values).join(", ")),
     };

@@ -25,14 +25,38 @@ pub(crate) enum Kind {
     ServiceMonitor,
     PodMonitor,
     Probe,
+    ScrapeConfig,
+    AlertmanagerConfig,
+    Alertmanager,
+    Prometheus,
+    PrometheusAgent,
+    ThanosRuler,
 }
 
 impl Kind {
     pub(crate) const OWN: [Self; 2] = [Self::MaintenanceWindow, Self::Check];
-    pub(crate) const MONITORS: [Self; 3] = [Self::ServiceMonitor, Self::PodMonitor, Self::Probe];
+    pub(crate) const MONITORS: [Self; 4] =
+        [Self::ServiceMonitor, Self::PodMonitor, Self::Probe, Self::ScrapeConfig];
+    /// These are listed only to report that they have no effect, and are never stored.
+    const UNAPPLIED: [Self; 5] = [
+        Self::AlertmanagerConfig,
+        Self::Alertmanager,
+        Self::Prometheus,
+        Self::PrometheusAgent,
+        Self::ThanosRuler,
+    ];
 
     pub(crate) fn all() -> impl Iterator<Item = Self> {
-        Self::OWN.into_iter().chain([Self::PrometheusRule]).chain(Self::MONITORS)
+        Self::OWN
+            .into_iter()
+            .chain([Self::PrometheusRule])
+            .chain(Self::MONITORS)
+            .chain(Self::UNAPPLIED)
+    }
+
+    /// True for the kinds that version 0.4.0 does not read.
+    pub(crate) fn is_addition(self) -> bool {
+        self == Self::ScrapeConfig || Self::UNAPPLIED.contains(&self)
     }
 
     pub(crate) fn is_own(self) -> bool {
@@ -44,14 +68,24 @@ impl Kind {
     }
 
     pub(crate) fn plural(self) -> String {
-        format!("{self:?}s").to_lowercase()
+        let suffix = if self == Self::Prometheus { "es" } else { "s" };
+        format!("{self:?}{suffix}").to_lowercase()
+    }
+
+    /// Returns the URL path of its API group and version.
+    pub(crate) fn api_path(self) -> String {
+        let version = match self {
+            Self::MaintenanceWindow | Self::Check => VERSION,
+            Self::ScrapeConfig | Self::AlertmanagerConfig | Self::PrometheusAgent => "v1alpha1",
+            _ => "v1",
+        };
+        format!("/apis/{}/{version}", self.group())
     }
 
     /// Returns the URL path of the collection, in one namespace or in all.
     pub(crate) fn path(self, namespace: Option<&str>) -> String {
-        let version = if self.is_own() { VERSION } else { "v1" };
         let scope = namespace.map(|name| format!("namespaces/{name}/")).unwrap_or_default();
-        format!("/apis/{}/{version}/{scope}{}", self.group(), self.plural())
+        format!("{}/{scope}{}", self.api_path(), self.plural())
     }
 
     pub(crate) fn prefix(self, source: &ResourceId) -> String {

@@ -37,6 +37,13 @@ impl Rejections {
     }
 }
 
+/// Returns the entry of an object that is otherwise in force.
+pub(crate) fn partial_entry(object: &Object, reason: &str) -> NotInForce {
+    let mut partial = entry(object, reason, false);
+    partial.name.insert_str(0, "part of ");
+    partial
+}
+
 pub(crate) fn entry(object: &Object, reason: &str, has_previous: bool) -> NotInForce {
     let Object { kind, cluster, namespace, name, labels, .. } = object;
     let name = format!("{kind:?} {namespace}/{name} in {cluster}");

@@ -21,6 +21,8 @@ pub(crate) struct Report {
     pub(crate) ignored: BTreeMap<String, Ignored>,
     /// The kind, `NAMESPACE/NAME` and reason for each endpoint of a valid monitor that matches nothing.
     pub(crate) without_targets: Vec<(Kind, String, String)>,
+    /// The same for each object of which only a part is in force.
+    pub(crate) partial: Vec<(Kind, String, String)>,
     /// Failures that the administrator has to fix, such as a missing permission.
     pub(crate) problems: Vec<String>,
 }
@@ -54,10 +56,9 @@ impl Report {
                 let in_force = if *has_previous { "last valid version" } else { "nothing" };
                 [json!(kind), json!(object), json!(in_force), json!(reason)]
             });
-        let empty = self
-            .without_targets
-            .iter()
-            .map(|(kind, object, reason)| [json!(kind), json!(object), json!(reason)]);
+        let row = |(kind, object, reason): &(Kind, String, String)| {
+            [json!(kind), json!(object), json!(reason)]
+        };
         let mut tables = vec![
             table(
                 ("ignored", "Ignored custom resources"),
@@ -67,12 +68,17 @@ impl Report {
             table(
                 ("without_targets", "Monitors without targets"),
                 ["kind", "object", "reason"],
-                empty,
+                self.without_targets.iter().map(row),
+            ),
+            table(
+                ("partial", "Custom resources that are partly in force"),
+                ["kind", "object", "reason"],
+                self.partial.iter().map(row),
             ),
         ];
         tables.retain(|table| !table.rows.is_empty());
         let mut notes = self.problems.clone();
-        if self.ignored.len().max(self.without_targets.len()) > MAX_LISTED {
+        if self.ignored.len().max(self.without_targets.len()).max(self.partial.len()) > MAX_LISTED {
             notes.push(format!(
                 "only {MAX_LISTED} rows are listed; the log has all ignored objects"
             ));

@@ -108,9 +108,37 @@ impl Month {
         gaps
     }
 
+    /// Returns the daily cost of each cluster's machines by currency, on the last day that has recorded requests and
+    /// is complete in a bill.
+    #[must_use]
+    pub fn daily_costs(&self, bills: &[&CostReport]) -> BTreeMap<String, BTreeMap<String, f64>> {
+        let mut costs = BTreeMap::new();
+        for (cluster, records) in &self.clusters {
+            let mut days = records.iter().rev().map(|(day, record)| cost_on(*day, record, bills));
+            if let Some(cost) = days.find(|cost| !cost.is_empty()) {
+                costs.insert(cluster.clone(), cost);
+            }
+        }
+        costs
+    }
+
     fn days(&self) -> impl Iterator<Item = Day> + use<> {
         each_day(self.first, self.last)
     }
+}
+
+fn cost_on(day: Day, record: &ClusterDay, bills: &[&CostReport]) -> BTreeMap<String, f64> {
+    // The provider is still adding to the last day of an export.
+    let complete = bills.iter().filter(|bill| bill.last_day.is_some_and(|last| day < last));
+    let mut cost = BTreeMap::<String, f64>::new();
+    for charge in complete.flat_map(|bill| &bill.charges) {
+        if charge.machine.as_ref().is_some_and(|id| record.requests.machines.contains_key(id))
+            && let Some(amounts) = charge.days.get(&day)
+        {
+            *cost.entry(charge.currency.clone()).or_default() += amounts.effective;
+        }
+    }
+    cost
 }
 
 fn machines(records: &BTreeMap<Day, ClusterDay>) -> impl Iterator<Item = &String> {

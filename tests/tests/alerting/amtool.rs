@@ -1,7 +1,7 @@
 //! Compatibility tests against amtool, Alertmanager's CLI.
 
 use anyhow::{Result, ensure};
-use bellwether_tests::{Node, binary, control};
+use bellwether_tests::{Config, Node, binary, control};
 use rand::{RngExt, rngs::StdRng, seq::IndexedRandom};
 use serde_json::{Value, json};
 
@@ -223,5 +223,24 @@ async fn integration_alertmanager_amtool_adds_and_lists_alerts_and_creates_updat
         node.client().get("/api/v2/alerts/groups").await?.json().as_array().map(Vec::len),
         Some(2)
     );
+    Ok(())
+}
+
+#[tokio::test]
+#[ignore = "needs amtool; run `make test-integration AREA=alertmanager`"]
+async fn integration_alertmanager_amtool_authenticates_with_a_token_as_the_password() -> Result<()>
+{
+    let Some(amtool) = program("amtool").await else { return Ok(()) };
+    let node = Node::start(&Config::new().shards(1).extra("auth: {}")).await?;
+    let token = node.token(&["ann", "--role", "operator"])?;
+    let run_with = |password: &str, arguments: &[&str]| {
+        let url = format!("--alertmanager.url=http://ann:{password}@{}", node.address());
+        run(&amtool, &[&[&*url], arguments].concat(), node.dir())
+    };
+    let add = ["silence", "add", "alertname=Quiet", "--comment=work", "--author=ann"];
+    let id = stdout_of(run_with(&token, &add)?)?;
+    assert_eq!(stdout_of(run_with(&token, &["silence", "query", "-q"])?)?, id);
+    let stderr = String::from_utf8(run_with("wrong", &["silence", "query"])?.stderr)?;
+    ensure!(stderr.contains("401") && !stderr.contains("no consumer"), "{stderr}");
     Ok(())
 }

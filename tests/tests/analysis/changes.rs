@@ -93,5 +93,14 @@ async fn charts_and_timelines_accept_an_infrastructure_id() -> Result<()> {
             assert_eq!(found["resource_id"].as_str(), expected, "{route}: {found}");
         }
     }
+
+    let labels = json!({"infrastructure_id": LABELLED, "infrastructure_type": "dind"});
+    declare(&node, "host:c", labels, json!({})).await?;
+    let group = node.client().get(&format!("/api/v1/dashboard/metrics/{LABELLED}")).await?.json();
+    assert_eq!(group["infrastructure_type"], "dind", "{group}");
+    assert_eq!(group["members"][0]["resource_id"], "host:a");
+    assert_eq!(group["members"][1]["resource_id"], "host:c");
+    let overview = node.client().get("/api/v1/dashboard/overview").await?.json();
+    assert_eq!(overview["by_infrastructure_type"], json!({"dind": 1}));
     Ok(())
 }

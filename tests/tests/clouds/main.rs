@@ -3,6 +3,7 @@
 mod actions;
 mod bad_input;
 mod cost;
+mod drift;
 mod fixture;
 mod manual;
 mod optional;

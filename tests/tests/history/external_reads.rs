@@ -239,7 +239,7 @@ async fn with_read_url_a_local_deletion_succeeds_whatever_the_store_has() -> Res
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn with_read_url_a_query_can_accept_a_partial_result() -> Result<()> {
+async fn with_read_url_a_failing_store_leaves_partial_results_and_local_metrics() -> Result<()> {
     let store = Store::start().await?;
     let (_node, api) = start(&json!({"read_url": store.section()["read"]})).await?;
     *store.fault.lock() = Some(Fault::PartialIfAccepted);
@@ -248,6 +248,15 @@ async fn with_read_url_a_query_can_accept_a_partial_result() -> Result<()> {
     let form = [("query", "queue"), ("partial_response", "true")];
     let result = api.post_form("query", &form).await?.success()?.json();
     assert!(result["warnings"][0].is_string(), "{result}");
+
+    // The node has the local metrics, so it returns them instead of an error.
+    api.write(&body("up", &[("a", now(), 1.0)])).await?;
+    let result = api.post_form("query", &[("query", "up{id='a'}")]).await?.success()?.json();
+    assert_eq!(result["data"]["result"][0]["value"][1], "1", "{result}");
+    assert!(result["warnings"][0].is_string(), "{result}");
+    let series = api.post_form("series", &[("match[]", "up{id='a'}")]).await?.success()?.json();
+    assert_eq!(series["data"][0]["id"], "a", "{series}");
+    assert_eq!(api.post_form("query", &[("query", "up + queue")]).await?.status, 503);
     Ok(())
 }
 

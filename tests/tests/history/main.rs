@@ -2,6 +2,7 @@
 
 mod agreement;
 mod caching;
+mod consul;
 mod external_reads;
 mod external_writes;
 mod forwarding;
@@ -12,6 +13,7 @@ mod recovery;
 mod replicas;
 mod resources;
 mod scraping;
+mod status;
 mod stores;
 mod support;
 mod victoria;

@@ -123,3 +123,20 @@ async fn the_watch_example_reconnects_after_503_429_and_a_broken_stream() -> Res
     ensure!(output.trim_end().ends_with("ok"), "{output}");
     Ok(())
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs the MCP client; run `make test-integration AREA=clients`"]
+async fn integration_clients_the_official_mcp_client_calls_every_tool_as_a_team() -> Result<()> {
+    let Some(python) = program("mcp-client", "mcp-client").await else { return Ok(()) };
+    let resource = |team: &str| json!({"type": "SERVICE", "name": team, "labels": {"team": team}, "check": {"push": {"ttl": "1h"}}});
+    let config =
+        Config::new().extra("auth: {}").resource(resource("shop")).resource(resource("bank"));
+    let node = Node::start(&config).await?;
+    let token = node.token(&["assistant", "--role", "viewer", "--selector", "team=shop"])?;
+    let mut command = Command::new(python);
+    command.arg(root().join("tests/clients/mcp_client.py"));
+    command.arg(format!("http://{}", node.address())).arg(token);
+    let output = run(command).await?;
+    ensure!(output.lines().any(|line| line == "ok"), "{output}");
+    Ok(())
+}

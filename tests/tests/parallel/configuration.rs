@@ -1,6 +1,7 @@
 //! One configuration for a node or a cluster, from files, `config apply` and the API.
 
 mod adjustments;
+mod approvals;
 mod backups;
 mod credentials;
 mod files;

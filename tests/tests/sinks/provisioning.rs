@@ -2,6 +2,7 @@
 
 mod changes;
 mod container;
+mod platform;
 
 use std::time::Duration;
 
@@ -221,7 +222,7 @@ async fn integration_sinks_invalid_messages_are_counted_once_and_our_own_are_ign
     admin.produce_with(service.topic, &aborted, json!({"transaction": "abort"})).await?;
     admin.produce_with(service.topic, &messages, json!({"compression": "lz4"})).await?;
     expect(&client, &[(4, "HEALTHY")]).await?;
-    eventually("the sink repeats the declaration", TIMEOUT, async || {
+    eventually("the sink reports the first check", TIMEOUT, async || {
         let all = admin.consume(service.topic).await?;
         let is_echo = |one: &Message| {
             !one.headers.is_empty()

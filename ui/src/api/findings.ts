@@ -14,7 +14,7 @@ const MAX_REPORT_MIB = 128;
 const TRIVY_KEYS = [
   ...["SchemaVersion", "CreatedAt", "ArtifactName", "Metadata", "Results"],
   ...["ImageID", "OS", "Family", "EOSL", "Reference", "RepoTags", "RepoDigests"],
-  ...["Class", "Packages", "Vulnerabilities", "VulnerabilityID", "PkgName", "FixedVersion", "Severity"],
+  ...["Class", "Vulnerabilities", "VulnerabilityID", "PkgName", "FixedVersion", "Severity"],
 ];
 
 /** Polls the first page of findings, and one more after each call of `loadMore`. */
@@ -32,7 +32,7 @@ export function useFindings(filter: QueryParams, pageSize: number) {
   return { query: useQuery(path(), 15, { load, refetchOn: pages }), loadMore: () => setPages(pages + 1) };
 }
 
-export async function importTrivyReport(file: File, name?: string): Promise<FindingImport> {
+export async function importTrivyReport(file: File, isComplete: boolean, name?: string): Promise<FindingImport> {
   if (file.size > MAX_REPORT_MIB * 2 ** 20) {
     throw new Error(`${file.name} is larger than ${MAX_REPORT_MIB} MiB. Scan with --severity HIGH,CRITICAL.`);
   }
@@ -45,5 +45,6 @@ export async function importTrivyReport(file: File, name?: string): Promise<Find
     throw new Error(`${file.name} is not a Trivy report. To compare a state, run bellwether finding import.`);
   }
   const trivy = JSON.parse(JSON.stringify(report, TRIVY_KEYS));
-  return (await write("POST", IMPORTS, { name, trivy })).json();
+  const covers = isComplete ? ["critical", "high"] : undefined;
+  return (await write("POST", IMPORTS, { name, trivy, covers })).json();
 }

@@ -31,7 +31,10 @@ export type Labels = Api.InfrastructureResource["labels"];
 // The OpenAPI document types `seconds` as a map, but every health status is always present.
 export type Uptime = Api.Uptime & { seconds: Api.HealthCounts };
 export type Timeline = Api.UptimeTimeline & Uptime;
-export type Summary = Omit<Api.UptimeSummary, "by_type"> & { by_type: Record<string, Uptime> };
+export type Summary = Omit<Api.UptimeSummary, "by_type" | "by_infrastructure_type"> & {
+  by_type: Record<string, Uptime>;
+  by_infrastructure_type?: Record<string, Uptime>;
+};
 
 /** The fields of a resource that lists request with `fields=`. */
 export type ListedResource = Pick<

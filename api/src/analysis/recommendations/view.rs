@@ -3,12 +3,13 @@
 //! Query parameters: `kind` (comma-separated: `failure`, `requests`, `size`, `waste`), `cluster`, `namespace`,
 //! `resource_id`, and `limit` (1 to 5,000; default 100).
 
-use std::collections::BTreeMap;
-
 use analyzer::recommend::{QuantityChange, Recommendation};
 use api_types::recommendations::{RecommendationView, RequestChangeView};
 
-pub(super) fn recommendation_view(one: Recommendation) -> RecommendationView {
+use super::savings::Prices;
+
+pub(super) fn recommendation_view(one: Recommendation, prices: &Prices) -> RecommendationView {
+    let saving_per_month = prices.of_advice(&one);
     let change = |QuantityChange { container, field, current, recommended, .. }| {
         RequestChangeView { container, field, current, recommended }
     };
@@ -26,6 +27,6 @@ pub(super) fn recommendation_view(one: Recommendation) -> RecommendationView {
         changes: one.changes.into_iter().map(change).collect(),
         patch: one.patch,
         command: one.command,
-        saving_per_month: BTreeMap::new(),
+        saving_per_month,
     }
 }

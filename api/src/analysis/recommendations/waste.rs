@@ -6,9 +6,8 @@ use api_types::{
 };
 use model::cost::{CostQuery, MAX_ROWS};
 
+use super::savings::DAYS_PER_MONTH;
 use crate::{cost::query_sources, state::ApiState};
-
-const DAYS_PER_MONTH: f64 = 30.0;
 
 /// Returns the waste, most expensive first, and the reasons why some may be missing.
 pub(super) async fn list(api: &ApiState) -> (Vec<RecommendationView>, Vec<String>) {

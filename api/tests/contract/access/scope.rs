@@ -10,7 +10,7 @@ use crate::support::{RESOURCES, WATCH, push_declaration, request};
 const HIDDEN: &str = "outside:your-scope";
 
 /// Declares a resource of team `shop` that depends on one of team `web`. Returns admin, viewer and operator tokens.
-async fn two_teams() -> (SecuredNode, [String; 3]) {
+pub(super) async fn two_teams() -> (SecuredNode, [String; 3]) {
     let node = SecuredNode::start().await;
     let admin = node.token(json!({"role": "admin"})).await.0;
     let wanted = |role| json!({"role": role, "selector": "team=shop"});

@@ -16,9 +16,28 @@ pub struct SeriesView {
     /// Time series by metric, as pairs of Unix seconds and value.
     #[schema(value_type = BTreeMap<String, Vec<Vec<f64>>>)]
     pub series: BTreeMap<String, Vec<(serde_json::Number, f64)>>,
-    /// Reasons why samples from before the local retention are missing.
+    /// Reasons why members, or samples from before the local retention, are missing.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
+    /// For an `infrastructure_id`: the type of the infrastructure, such as `nginx_cluster`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub infrastructure_type: Option<String>,
+    /// For an `infrastructure_id`: each of its resources, by id. `series` is that of only one.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub members: Vec<MemberSeriesView>,
+}
+
+/// The metric history of one resource of an infrastructure.
+#[derive(Debug, Serialize, ToSchema)]
+#[schema(as = MemberSeries)]
+pub struct MemberSeriesView {
+    /// Resource id.
+    pub resource_id: String,
+    /// Display name.
+    pub name: String,
+    /// Time series by metric, as pairs of Unix seconds and value.
+    #[schema(value_type = BTreeMap<String, Vec<Vec<f64>>>)]
+    pub series: BTreeMap<String, Vec<(serde_json::Number, f64)>>,
 }
 
 /// Metrics of a resource.

@@ -1,4 +1,4 @@
-//! Reduces the output of `tofu show -json` to the fields that `state.json` names.
+//! Reads the output of `tofu show -json`, and reduces a state to the fields that `state.json` names.
 //!
 //! Invariant: a label is left out if the state marks its value as sensitive, or if its name suggests a secret.
 
@@ -50,30 +50,55 @@ struct Values {
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct Module {
+    address: Option<String>,
     resources: Vec<Resource>,
     child_modules: Vec<Module>,
 }
 
 #[derive(Deserialize)]
-struct Resource {
-    address: String,
-    mode: String,
-    r#type: String,
+pub(super) struct Resource {
+    /// Before Terraform 0.13, it has neither the module nor the index.
+    pub(super) address: String,
+    /// The key of `count` or `for_each`.
+    pub(super) index: Option<Value>,
+    pub(super) mode: String,
+    pub(super) r#type: String,
     /// Present on an object that has been replaced, and awaits its deletion.
-    deposed_key: Option<String>,
+    pub(super) deposed_key: Option<String>,
     #[serde(default)]
-    values: Value,
+    pub(super) values: Value,
     #[serde(default)]
-    sensitive_values: Value,
+    pub(super) sensitive_values: Value,
 }
 
-pub(super) fn reduce(text: &str, name: Option<&str>) -> Result<NewFindingImport, String> {
+impl Resource {
+    /// Adds the module and the index to the address, unless it has them.
+    pub(super) fn with_full_address(mut self, module: Option<&str>) -> Self {
+        if let Some(module) = module.filter(|_| !self.address.starts_with("module.")) {
+            self.address = format!("{module}.{}", self.address);
+        }
+        if let Some(index) = self.index.as_ref().filter(|_| !self.address.ends_with(']')) {
+            self.address = format!("{}[{index}]", self.address);
+        }
+        self
+    }
+}
+
+/// Returns the resources of all modules.
+pub(super) fn resources(text: &str) -> Result<Vec<Resource>, String> {
     let mut all = Vec::new();
     let mut modules = vec![super::parse::<State>(text)?.values.root_module];
-    while let Some(module) = modules.pop() {
-        all.extend(module.resources);
-        modules.extend(module.child_modules);
+    while let Some(Module { address, resources, child_modules }) = modules.pop() {
+        all.extend(resources.into_iter().map(|one| one.with_full_address(address.as_deref())));
+        modules.extend(child_modules);
     }
+    Ok(all)
+}
+
+pub(super) fn reduce(
+    mut all: Vec<Resource>,
+    name: Option<&str>,
+) -> Result<NewFindingImport, String> {
     all.retain(|one| one.mode != "data" && one.deposed_key.is_none());
     if all.is_empty() {
         let advice = "check the directory and workspace, or remove a destroyed state with --delete";
@@ -100,6 +125,7 @@ pub(super) fn reduce(text: &str, name: Option<&str>) -> Result<NewFindingImport,
         name: Some(name.to_owned()),
         valid_for: None,
         trivy: None,
+        covers: Vec::new(),
         resources: Some(resources),
     })
 }

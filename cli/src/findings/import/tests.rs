@@ -49,6 +49,29 @@ fn resources_get_the_ids_and_labels_of_their_source() {
 }
 
 #[test]
+fn older_output_and_state_files_give_the_same_request() {
+    let values = json!({"id": "i-1", "arn": "arn:aws:ec2:eu-west-1:1:instance/i-1",
+        "tags": {"team": "shop", "note": "hunter2"}});
+    let shown = |version: &str, address: &str| {
+        let one = json!({"address": address, "index": "a", "mode": "managed", "type": "aws_instance",
+            "values": values, "sensitive_values": {"tags": {"note": true}}});
+        let module = json!({"address": "module.app", "resources": [one]});
+        let state = json!({"format_version": version, "values": {"root_module": {"child_modules": [module]}}});
+        request(state.to_string())
+    };
+    let expected = shown("1.0", r#"module.app.aws_instance.web["a"]"#);
+    assert_eq!(shown("0.1", "aws_instance.web"), expected);
+
+    let path = json!([{"type": "get_attr", "value": "tags"},
+        {"type": "index", "value": {"value": "note", "type": "string"}}]);
+    let instances = json!([{"index_key": "a", "attributes": values, "sensitive_attributes": [path]},
+        {"index_key": "a", "deposed": "00000001", "attributes": values}]);
+    let file = json!({"version": 4, "lineage": "l", "resources": [
+        {"module": "module.app", "mode": "managed", "type": "aws_instance", "name": "web", "instances": instances}]});
+    assert_eq!(request(file.to_string()), expected);
+}
+
+#[test]
 fn files_that_would_look_clean_are_rejected() {
     for (file, expected) in [
         ("\n", "it is empty"),
@@ -60,6 +83,11 @@ fn files_that_would_look_clean_are_rejected() {
         (&STATE.replace("\"arn\"", "\"other\""), "has no values for the id"),
         (r#"{"format_version": "1.0"}"#, "the state is empty"),
         (r#"{"format_version": "1.2", "planned_values": {}}"#, "it is a plan"),
+        (r#"{"format_version": "2.0"}"#, "is not 0.x or 1.x"),
+        (r#"{"lineage": "l", "encrypted_data": "a"}"#, "is encrypted"),
+        (r#"{"version": 3, "lineage": "l", "backend": {"type": "s3"}}"#, "settings of a backend"),
+        (r#"{"lineage": "l", "resources": [{"mode": "a", "name": "b"}]}"#, "`type` is missing"),
+        (r#"{"lineage": "l", "version": "hunter2"}"#, "a value has the wrong type at line 1"),
         ("{}", "expected the output"),
     ] {
         let error = reduce(file.into(), Some("prod")).unwrap_err();

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::Target;
 use crate::{
-    draft::{display_target, merge},
+    draft::{display_target, merge, quoted},
     input::{Settings, duration, find, items, text},
 };
 
@@ -18,6 +18,11 @@ type Labels = BTreeMap<String, String>;
 
 /// Each relabeling rule can multiply the length of a label.
 const MAX_LABEL_BYTES: usize = 8_192;
+/// The keys of a job that are converted, apart from those that list its targets.
+const JOB_KEYS: [&str; 6] =
+    ["job_name", "metrics_path", "params", "relabel_configs", "scrape_interval", "scrape_timeout"];
+/// The keys in the `spec` of a `Probe` that are converted. `prober` names the exporter, which the node replaces.
+const PROBE_KEYS: [&str; 5] = ["interval", "module", "prober", "scrapeTimeout", "targets"];
 
 pub(super) fn targets(
     file: &Value,
@@ -38,7 +43,7 @@ pub(super) fn targets(
         lost.extend(unread.map(|key| format!("`{key}` of Prometheus")));
         let jobs = match root.get("scrape_configs") {
             Some(jobs) => items(jobs).to_vec(),
-            None if root["kind"] == "Probe" => vec![probe(&root)],
+            None if root["kind"] == "Probe" => vec![probe(&root, lost)],
             None => vec![root.clone()],
         };
         for job in jobs.iter().filter(|job| is_probing(job)) {
@@ -50,7 +55,9 @@ pub(super) fn targets(
     for chart in find(file, |value| value["serviceMonitor"]["targets"].is_array())? {
         let monitor = &chart["serviceMonitor"];
         all.extend(
-            items(&monitor["targets"]).iter().map(|own| chart_target(own, &monitor["defaults"])),
+            items(&monitor["targets"])
+                .iter()
+                .map(|own| chart_target(own, &monitor["defaults"], lost)),
         );
     }
     Ok(all)
@@ -63,24 +70,33 @@ fn is_probing(job: &Value) -> bool {
     }
 }
 
-fn chart_target(own: &Value, defaults: &Value) -> Target {
+fn chart_target(own: &Value, defaults: &Value, lost: &mut Vec<String>) -> Target {
     let mut all = json!({"module": "http_2xx", "interval": "30s", "scrapeTimeout": "30s"});
     merge(&mut all, defaults);
     merge(&mut all, own);
     let mut all = Settings(all);
     let target =
         Target::new(&all.text("module").unwrap_or_default(), &all.text("url").unwrap_or_default());
-    Target {
+    let target = Target {
         hostname: all.text("hostname"),
         interval: all.duration("interval").unwrap_or(target.interval),
         timeout: all.duration("scrapeTimeout").unwrap_or(target.timeout),
         ..target
+    };
+    let rest = all.rest(1);
+    if !rest.is_empty() {
+        lost.push(format!("{} of the target {}", quoted(&rest), display_target(&target.address)));
     }
+    target
 }
 
 /// Rewrites a `Probe` of the Prometheus operator as a scrape job.
-fn probe(object: &Value) -> Value {
+fn probe(object: &Value, lost: &mut Vec<String>) -> Value {
     let (spec, group) = (&object["spec"], &object["spec"]["targets"]["staticConfig"]);
+    let name = text(&object["metadata"]["name"]).unwrap_or_default();
+    let mut unused = Settings(spec.clone()).rest(1);
+    unused.retain(|key| !PROBE_KEYS.contains(&key.as_str()));
+    lost.extend(unused.iter().map(|key| format!("job {name}: `{key}`")));
     let mut rules =
         vec![json!({"source_labels": ["__address__"], "target_label": "__param_target"})];
     rules.extend_from_slice(items(&group["relabelingConfigs"]));
@@ -141,8 +157,13 @@ fn groups(job: &Value, read: ReadTargets<'_>, lost: &mut Vec<String>) -> Vec<Set
             Err(reason) => lost.push(format!("the targets in {pattern}: {reason}")),
         }
     }
-    let discovered = job.rest(1).into_iter().filter(|key| key.ends_with("_sd_configs"));
-    lost.extend(discovered.map(|key| format!("the targets from `{key}`")));
+    for key in job.rest(1) {
+        if key.ends_with("_sd_configs") {
+            lost.push(format!("the targets from `{key}`"));
+        } else if !JOB_KEYS.contains(&key.as_str()) {
+            lost.push(format!("`{key}`"));
+        }
+    }
     groups
 }
 
@@ -198,6 +219,10 @@ fn target(mut labels: Labels, lost: &mut Vec<String>) -> Option<Target> {
         }
     }
     target.hostname = labels.remove("__param_hostname");
+    let parameters = labels.keys().filter_map(|name| name.strip_prefix("__param_"));
+    for name in parameters.filter(|name| !matches!(*name, "target" | "module")) {
+        lost.push(format!("the parameter `{name}` of {}", display_target(&address)));
+    }
     // Copies of the target are redundant, and may contain a password.
     labels.retain(|name, value| !name.starts_with("__") && name != "instance" && *value != address);
     Some(Target { labels, ..target })

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::{Target, tcp};
+use super::{Target, assertions, tcp};
 use crate::{
     draft::{Draft, MAX_REDIRECTS, Role, absolute, with_port},
     input::Settings,
@@ -54,7 +54,7 @@ pub(super) fn convert(mut draft: Draft, mut settings: Settings, target: &Target)
     ip_protocol(&mut draft, &mut settings, &prober);
     // The exporter ignores the sections of other probers.
     for other in PROBERS.into_iter().filter(|other| *other != prober) {
-        settings.remove(other);
+        draft.ignore(&mut settings, &[other]);
     }
     draft.report_rest(&settings);
     draft
@@ -87,15 +87,7 @@ fn http(draft: &mut Draft, settings: &mut Settings, target: &Target) {
 fn http_response(draft: &mut Draft, settings: &mut Settings) {
     draft
         .set("status", settings.take("http.valid_status_codes", |codes| codes.as_array().cloned()));
-    for key in ["http.fail_if_body_not_matches_regexp", "http.fail_if_not_matches_regexp"] {
-        for pattern in settings.texts(key) {
-            if regex::Regex::new(&pattern).is_err()
-                || draft.assert(&json!({"body_regex": pattern})).is_none()
-            {
-                draft.lost.push(format!("the pattern `{pattern}` of `{key}`"));
-            }
-        }
-    }
+    assertions::convert(draft, settings);
     let versions = settings.texts("http.valid_http_versions").join(", ");
     if !versions.is_empty() {
         let is_usual = versions.contains("HTTP/1.1") && versions.contains("HTTP/2");
@@ -142,6 +134,7 @@ fn credentials(draft: &mut Draft, settings: &mut Settings) {
             .or_else(|| settings.text("http.authorization.credentials_file"));
         draft.set("bearer_token_file", file.map(absolute));
     }
+    oauth2(draft, settings);
     draft.block_on(
         settings,
         &[
@@ -151,6 +144,34 @@ fn credentials(draft: &mut Draft, settings: &mut Settings) {
             "http.body_file",
         ],
     );
+}
+
+/// Leaves the keys that a check does not have, such as a proxy for the token endpoint, which then block it.
+fn oauth2(draft: &mut Draft, settings: &mut Settings) {
+    let Some(token_url) = settings.text("http.oauth2.token_url") else { return };
+    let client_id = settings.text("http.oauth2.client_id").unwrap_or_default();
+    draft.oauth2(&token_url, &client_id, &settings.texts("http.oauth2.scopes"));
+    match settings.text("http.oauth2.client_secret_file") {
+        Some(file) => draft.check["oauth2"]["client_secret_file"] = absolute(file).into(),
+        None => draft.secret(
+            "oauth2/client_secret_secret",
+            settings.text("http.oauth2.client_secret").unwrap_or_default(),
+        ),
+    }
+    for (name, value) in settings.pairs("http.oauth2.endpoint_params") {
+        if model::redact::is_secret(&name) {
+            draft
+                .blockers
+                .push(format!("`{name}` in `http.oauth2.endpoint_params` is a credential"));
+        } else {
+            draft.check["oauth2"]["endpoint_params"][name] = value.into();
+        }
+    }
+    if let Some(file) = settings.text("http.oauth2.tls_config.ca_file") {
+        draft.check["oauth2"]["ca_file"] = absolute(file).into();
+    }
+    settings.remove_if("http.oauth2.tls_config.insecure_skip_verify", "false");
+    settings.remove_if("http.oauth2.grant_type", "client_credentials");
 }
 
 fn dns(draft: &mut Draft, settings: &mut Settings, server: &str) {
@@ -191,13 +212,16 @@ fn tls(draft: &mut Draft, settings: &mut Settings, prober: &str, target: &Target
         || draft.check["tls"] == true
         || draft.check.get("follow_redirects").is_some())
     {
-        settings.remove(&format!("{prober}.tls_config"));
+        draft.ignore(settings, &[format!("{prober}.tls_config").as_str()]);
         return;
     }
     let path = |key: &str| format!("{prober}.tls_config.{key}");
     let is_insecure = settings.flag(&path("insecure_skip_verify")) == Some(true);
     draft.set("verify", is_insecure.then_some(false));
-    draft.set("ca_file", settings.text(&path("ca_file")).filter(|_| !is_insecure).map(absolute));
+    if is_insecure {
+        draft.ignore(settings, &[path("ca_file").as_str()]);
+    }
+    draft.set("ca_file", settings.text(&path("ca_file")).map(absolute));
     draft.set("client_cert_file", settings.text(&path("cert_file")).map(absolute));
     draft.set("client_key_file", settings.text(&path("key_file")).map(absolute));
     draft.set(

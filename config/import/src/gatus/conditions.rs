@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use url::Url;
 
 use crate::{
+    assertion,
     draft::{DAY, Draft, Role},
     input::duration,
 };
@@ -214,38 +215,61 @@ pub(super) fn json_path(subject: &str) -> Option<String> {
 }
 
 fn http_body(draft: &mut Draft, subject: &str, operator: &str, value: &str) -> Option<()> {
-    let assertion = match (subject, operator, value) {
-        ("[BODY]", "==", _) => {
-            let is_free = draft.assertions.iter().all(|group| group.get("body_contains").is_none());
-            match substring(value).filter(|text| is_free && !text.contains(char::is_control)) {
-                Some(text) => json!({"body_contains": text}),
-                // Gatus trims the body.
-                None => json!({"body_regex": format!(r"(?s)^\s*{}\s*$", pattern(value)?)}),
-            }
-        }
+    match (subject, operator, value) {
         // Requiring a body would report an outage that Gatus does not.
         ("[BODY]", "!=", "\"\"" | "''") => {
             draft.notes.push(format!("`[BODY] != {value}` is omitted: Gatus reads the quotes as text, so an empty body passes"));
-            return Some(());
+            Some(())
         }
+        ("[BODY]", "==", _) => body_text(draft, ("contains", "matches"), value),
+        ("[BODY]", "!=", _) => body_text(draft, ("not_contains", "not_matches"), value),
         // Neither an empty body nor an empty array.
         ("len([BODY])", ">" | "!=", "0") | ("len([BODY])", ">=", "1") => {
-            json!({"body_regex": r"[^\[\]\s]"})
+            assertion::add(draft, json!({"body": {"matches": r"[^\[\]\s]"}}))
         }
-        (_, "==", "true") | (_, "!=", "false") if subject.starts_with("has(") => {
+        (_, "==" | "!=", "true" | "false") if subject.starts_with("has(") => {
             let path = json_path(argument("has", subject)?)?;
-            draft.notes.push(format!("{path} also passes if it is null"));
-            json!({"json_path": path})
+            let exists = (operator == "==") == (value == "true");
+            assertion::add(draft, json!({"json": path, "exists": exists}))?;
+            let result = if exists { "passes" } else { "fails" };
+            draft.notes.push(format!("{path} also {result} if it is null"));
+            Some(())
         }
-        (_, "==", _) if is_literal(value) => {
-            // Gatus compares text, so the type of the JSON value is inferred from its spelling.
-            let typed =
-                value.parse::<Value>().ok().filter(|value| !value.is_string() && !value.is_null());
-            json!({"json_path": json_path(subject)?, "equals": typed.unwrap_or_else(|| value.into())})
+        _ => json_value(draft, &json_path(subject)?, operator, value),
+    }
+}
+
+fn body_text(draft: &mut Draft, (contains, matches): (&str, &str), value: &str) -> Option<()> {
+    let text = substring(value).filter(|text| !text.contains(char::is_control));
+    // A step has room for one substring and one pattern.
+    text.and_then(|text| assertion::add(draft, json!({"body": {contains: text}}))).or_else(|| {
+        // Gatus trims the body.
+        let pattern = format!(r"(?s)^\s*{}\s*$", pattern(value)?);
+        assertion::add(draft, json!({"body": {matches: pattern}}))
+    })
+}
+
+fn json_value(draft: &mut Draft, path: &str, operator: &str, value: &str) -> Option<()> {
+    // Gatus compares text, so the type of the JSON value is inferred from its spelling.
+    let typed = value.parse::<Value>().ok().filter(|value| !value.is_string() && !value.is_null());
+    let whole = format!("(?s)^{}$", pattern(value)?);
+    let assertion = match operator {
+        "==" if is_literal(value) => {
+            return assertion::equals(draft, path, &typed.unwrap_or_else(|| value.into()));
         }
-        _ => return None,
+        "==" => json!({"json": path, "matches": whole}),
+        "!=" => {
+            // A missing value differs from every text in Gatus.
+            let mut differs = json!({"json": path, "not_matches": whole, "optional": true});
+            // The pattern for 1 does not match 1.0.
+            if let Some(number) = typed.filter(Value::is_number) {
+                differs["not_equals"] = number;
+            }
+            differs
+        }
+        _ => assertion::numeric(path, operator, value)?,
     };
-    draft.assert(&assertion)
+    assertion::add(draft, assertion)
 }
 
 fn response(draft: &mut Draft, subject: &str, value: &str) -> Option<()> {

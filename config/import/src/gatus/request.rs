@@ -109,13 +109,20 @@ fn client(draft: &mut Draft, settings: &mut Settings, scheme: &str) {
         draft.set("verify", is_insecure.then_some(false));
         draft.set("client_cert_file", settings.text("client.tls.certificate-file").map(absolute));
         draft.set("client_key_file", settings.text("client.tls.private-key-file").map(absolute));
+    } else if is_insecure {
+        draft.unused.push("client.insecure".to_owned());
     }
     // Shared anchors often give HTTP settings to other types of endpoint, for which Gatus ignores them.
     if draft.kind != "http" {
-        settings.remove("client.ignore-redirect");
-        settings.remove("method");
+        draft.ignore(settings, &["client.ignore-redirect", "method"]);
     }
     settings.remove_if("client.network", "ip");
     settings.remove_if("client.tls.renegotiation", "never");
+    if let Some(token_url) = settings.text("client.oauth2.token-url") {
+        let client_id = settings.text("client.oauth2.client-id").unwrap_or_default();
+        draft.oauth2(&token_url, &client_id, &settings.texts("client.oauth2.scopes"));
+        let secret = settings.text("client.oauth2.client-secret").unwrap_or_default();
+        draft.secret("oauth2/client_secret_secret", secret);
+    }
     draft.block_on(settings, &["client.oauth2", "client.identity-aware-proxy", "client.tunnel"]);
 }

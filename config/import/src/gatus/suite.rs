@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::{conditions, request, variables::each_text};
 use crate::{
-    draft::{Draft, Role, merge},
+    draft::{Draft, Role},
     input::Settings,
 };
 
@@ -28,6 +28,7 @@ pub(super) fn convert(suite: &mut Draft, settings: &mut Settings) {
         suite.blockers.extend(step.blockers.iter().map(numbered));
         suite.lost.extend(step.lost.iter().map(numbered));
         suite.notes.extend(step.notes.iter().map(numbered));
+        suite.unused.extend(step.unused.iter().map(|key| format!("endpoints.{key}")));
         suite.secrets.extend(
             step.secrets
                 .into_iter()
@@ -62,7 +63,6 @@ fn step(
         step.blockers.push("only HTTP requests can be steps".to_owned());
     }
     conditions::convert(&mut step, &written, interval);
-    merge(&mut step.check, step.assertions.first().unwrap_or(&Value::Null));
     step.set(
         "name",
         Some(step.name.chars().take(40).collect::<String>()).filter(|name| !name.is_empty()),
@@ -76,9 +76,7 @@ fn step(
             None => step.lost.push(format!("`store.{name}`")),
         }
     }
-    for key in ["alerts", "ui", "group", "interval"] {
-        settings.remove(key);
-    }
+    step.ignore(settings, &["alerts", "ui", "group", "interval"]);
     settings.remove_if("always-run", "false");
     if settings.flag("enabled") == Some(false) {
         step.blockers.push("it is disabled in Gatus".to_owned());

@@ -3,8 +3,9 @@
 use serde_json::{Value, json};
 
 use super::row::Row;
-use crate::input::{items, parse};
+use crate::input::{Settings, items, parse};
 
+const KEYS: [&str; 4] = ["version", "monitorList", "notificationList", "proxyList"];
 const EXPECTED: &str = "expected kuma.db, or a JSON backup of Uptime Kuma with a `monitorList`";
 
 /// Scripts write backups without ids. The highest numbers are used, to which no `parent` refers.
@@ -16,7 +17,8 @@ fn add_missing_ids(monitors: &mut [Value]) {
     }
 }
 
-pub(super) fn tables(bytes: &[u8]) -> Result<Value, String> {
+/// Returns the tables, and the top-level keys that are in none of them.
+pub(super) fn tables(bytes: &[u8]) -> Result<(Value, Vec<String>), String> {
     // The YAML parser also reads what editors save, such as UTF-16. Its errors could quote a password.
     let backup: Value = serde_json::from_slice(bytes)
         .or_else(|error| parse(bytes).map_err(|_| format!("{EXPECTED}: {error}")))?;
@@ -37,11 +39,14 @@ pub(super) fn tables(bytes: &[u8]) -> Result<Value, String> {
         assignments
             .extend(assigned.iter().map(|one| json!({"monitor_id": id, "notification_id": one})));
     }
-    Ok(json!({
+    let tables = json!({
         "monitor": monitors,
         "monitor_tag": tags,
         "notification": backup["notificationList"],
         "monitor_notification": assignments,
         "proxy": backup["proxyList"],
-    }))
+    });
+    let mut other_keys = Settings(backup).rest(1);
+    other_keys.retain(|key| !KEYS.contains(&key.as_str()));
+    Ok((tables, other_keys))
 }

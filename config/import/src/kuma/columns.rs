@@ -60,7 +60,9 @@ static SHAPES: LazyLock<HashMap<String, Shape>> = LazyLock::new(|| {
     shapes
 });
 
+/// Must run after the conversion, because it also finds the columns that were not read.
 pub(super) fn validate(draft: &mut Draft, row: &Row) {
+    draft.unused = row.unread_columns();
     for column in row.columns_in_use() {
         let expected = match SHAPES.get(&normalize(column)) {
             Some(Shape::Number) if row.number(column).is_none() => "a number from 0 to 4294967295",
@@ -68,6 +70,7 @@ pub(super) fn validate(draft: &mut Draft, row: &Row) {
             Some(Shape::Text) if row.text(column).is_none() => "text",
             None if !PREFIXES.split(' ').any(|prefix| column.starts_with(prefix)) => {
                 draft.lost.push(format!("the unknown setting `{column}`"));
+                draft.unused.retain(|unused| unused != column);
                 continue;
             }
             _ => continue,

@@ -51,19 +51,17 @@ pub(super) fn keyword(draft: &mut Draft, monitor: &Monitor<'_>) {
         draft.lost.push("the keyword, which is empty".to_owned());
         return;
     };
-    if monitor.row.is_on("invert_keyword") {
-        draft
-            .lost
-            .push(format!("the inverted keyword `{keyword}`; a body that contains it passes"));
-        return;
-    }
     if keyword.contains("\":") {
         draft.notes.push(
             "the keyword must have the server's spacing; Uptime Kuma removed that from JSON"
                 .to_owned(),
         );
     }
-    draft.check["body_contains"] = keyword.into();
+    if monitor.row.is_on("invert_keyword") {
+        draft.check["assert"] = json!([{"body": {"not_contains": keyword}}]);
+    } else {
+        draft.check["body_contains"] = keyword.into();
+    }
 }
 
 pub(super) fn browser(draft: &mut Draft, monitor: &Monitor<'_>) {
@@ -147,9 +145,10 @@ fn headers_and_authentication(draft: &mut Draft, row: &Row) {
         has_header(draft, "authorization") || draft.check.get("basic_auth").is_some();
     match method.as_str() {
         "" | "null" => {}
-        "basic" | "bearer" if is_overridden => {}
+        "basic" | "bearer" | "oauth2-cc" if is_overridden => {}
         "basic" => login(draft, "basic_auth", row, "basic_auth_user", "basic_auth_pass"),
         "bearer" => draft.secret("bearer_token_secret", row.trimmed("bearer_token")),
+        "oauth2-cc" => oauth2(draft, row),
         "mtls" => {
             for (column, key) in CERTIFICATES {
                 if row.has(column) && !(column == "tls_ca" && row.is_on("ignore_tls")) {
@@ -160,6 +159,16 @@ fn headers_and_authentication(draft: &mut Draft, row: &Row) {
         other => draft
             .blockers
             .push(format!("it needs the authentication `{other}`, which is not supported")),
+    }
+}
+
+/// `oauth_auth_method` is not needed, because a check tries both methods.
+fn oauth2(draft: &mut Draft, row: &Row) {
+    let scopes: Vec<_> = row.trimmed("oauth_scopes").split_whitespace().map(String::from).collect();
+    draft.oauth2(&row.trimmed("oauth_token_url"), &row.trimmed("oauth_client_id"), &scopes);
+    draft.secret("oauth2/client_secret_secret", row.trimmed("oauth_client_secret"));
+    if row.has("oauth_audience") {
+        draft.check["oauth2"]["endpoint_params"]["audience"] = row.trimmed("oauth_audience").into();
     }
 }
 

@@ -99,7 +99,6 @@ impl<'a> Monitor<'a> {
             return draft;
         }
         draft.resource["type"] = usual_type(draft.kind).as_str().into();
-        columns::validate(&mut draft, self.row);
         hide_lone_user(&mut draft);
         self.texts(&mut draft);
         self.labels(&mut draft);
@@ -109,6 +108,7 @@ impl<'a> Monitor<'a> {
         if self.row.is_on("maintenance") {
             draft.notes.push("it was in maintenance, and now alerts".to_owned());
         }
+        columns::validate(&mut draft, self.row);
         draft
     }
 

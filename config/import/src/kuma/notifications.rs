@@ -16,6 +16,8 @@ use crate::{
 };
 
 pub(super) const LABEL_PREFIX: &str = "notify_";
+/// Keys of `config` that belong to the notification's row or form, and not to its provider.
+const ROW_COPIES: [&str; 4] = ["name", "active", "isDefault", "applyExisting"];
 
 /// The label of each notification, by its id.
 pub(super) type RoutingLabels = HashMap<u64, String>;
@@ -79,9 +81,14 @@ fn integration(draft: &mut Draft, provider: &Provider, config: &Row) {
     for field in provider.fields {
         converted.extend(apply(draft, field, config).split(' '));
     }
-    for setting in config.columns_in_use().filter(|setting| !converted.contains(setting)) {
+    for setting in config.unread_columns() {
+        if converted.contains(setting.as_str()) || ROW_COPIES.contains(&setting.as_str()) {
+            continue;
+        }
         if provider.prefixes.split(' ').any(|prefix| setting.starts_with(prefix)) {
             draft.lost.push(format!("`{setting}`"));
+        } else {
+            draft.unused.push(setting);
         }
     }
 }

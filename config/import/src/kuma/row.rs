@@ -2,9 +2,13 @@
 //!
 //! Invariant: both read alike, although one has `ignore_tls = 1` and the other `"ignoreTls": true`.
 
-use std::{borrow::Cow, collections::BTreeMap};
+use std::{borrow::Cow, cell, collections::BTreeMap};
 
 use serde_json::Value;
+
+/// Columns that Uptime Kuma maintains itself, as normalized names that are separated by spaces.
+const BOOKKEEPING: &str = "id userid createddate modifieddate path pathname childrenids forceinactive \
+                           includesensitivedata dnslastresult tags notificationidlist";
 
 /// The cells by normalized name. Null and empty text count as missing values.
 #[derive(Default)]
@@ -14,6 +18,7 @@ struct Cell {
     /// The name as it is in the input, for messages.
     column: String,
     value: Value,
+    is_read: cell::Cell<bool>,
 }
 
 /// Makes `ignore_tls` and `ignoreTls` equal.
@@ -24,13 +29,21 @@ pub(super) fn normalize(column: &str) -> String {
 impl Row {
     pub(super) fn new(object: &Value) -> Option<Self> {
         let cells = object.as_object()?.iter().map(|(column, value)| {
-            (normalize(column), Cell { column: column.clone(), value: value.clone() })
+            (
+                normalize(column),
+                Cell {
+                    column: column.clone(),
+                    value: value.clone(),
+                    is_read: cell::Cell::new(false),
+                },
+            )
         });
         Some(Self(cells.collect()))
     }
 
     fn value(&self, column: &str) -> Option<&Value> {
-        let value = &self.0.get(&normalize(column))?.value;
+        let Cell { value, is_read, .. } = self.0.get(&normalize(column))?;
+        is_read.set(true);
         (!value.is_null() && value != "").then_some(value)
     }
 
@@ -102,6 +115,15 @@ impl Row {
             .values()
             .map(|cell| cell.column.as_str())
             .filter(|column| self.has(column) && !self.is_off(column))
+    }
+
+    /// Returns the settings in use that nothing has read so far. From then on, they count as read.
+    pub(super) fn unread_columns(&self) -> Vec<String> {
+        let unread = self.0.iter().filter(|(name, cell)| {
+            !cell.is_read.get() && !BOOKKEEPING.split(' ').any(|known| known == name.as_str())
+        });
+        let columns = unread.map(|(_, cell)| &cell.column);
+        columns.filter(|column| self.has(column) && !self.is_off(column)).cloned().collect()
     }
 
     /// Returns `host:port`, with an IPv6 address in brackets.

@@ -50,6 +50,7 @@ pub(super) fn convert(kuma: &Installation, members: &HashMap<u64, Members>) -> V
         } else {
             page.draft.blockers.push("another page has the same name".to_owned());
         }
+        page.draft.unused = row.unread_columns();
         pages.push(page);
     }
     pages

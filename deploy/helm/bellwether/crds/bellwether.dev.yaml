@@ -253,6 +253,96 @@ spec:
                     http:
                       description: An HTTP request and the expected response.
                       properties:
+                        assert:
+                          description: "Assertions that must all hold, each on the `body`, a `header` or a `json` value."
+                          items:
+                            properties:
+                              above:
+                                description: It must be greater than this number.
+                                type: number
+                              at_least:
+                                description: It must not be less than this number.
+                                type: number
+                              at_most:
+                                description: It must not be greater than this number.
+                                type: number
+                              below:
+                                description: It must be less than this number.
+                                type: number
+                              body:
+                                description: Conditions on the text of the body.
+                                properties:
+                                  contains:
+                                    description: Text that it must contain.
+                                    maxLength: 1000
+                                    minLength: 1
+                                    type: string
+                                  matches:
+                                    description: A regular expression that it must match.
+                                    maxLength: 1000
+                                    minLength: 1
+                                    type: string
+                                  not_contains:
+                                    description: Text that it must not contain.
+                                    maxLength: 1000
+                                    minLength: 1
+                                    type: string
+                                  not_matches:
+                                    description: A regular expression that it must not match.
+                                    maxLength: 1000
+                                    minLength: 1
+                                    type: string
+                                type: object
+                              contains:
+                                description: Text that it must contain.
+                                maxLength: 1000
+                                minLength: 1
+                                type: string
+                              equals:
+                                description: A value that it must equal.
+                                x-kubernetes-preserve-unknown-fields: true
+                              exists:
+                                description: True if it must be present, false if it must be absent.
+                                type: boolean
+                              header:
+                                description: The name of a response header.
+                                maxLength: 100
+                                minLength: 1
+                                type: string
+                              json:
+                                description: A JSONPath (RFC 9535) into the body.
+                                maxLength: 500
+                                minLength: 1
+                                type: string
+                              matches:
+                                description: A regular expression that it must match.
+                                maxLength: 1000
+                                minLength: 1
+                                type: string
+                              metric:
+                                description: "Records its number as the metric `value:NAME`."
+                                maxLength: 60
+                                pattern: "^[A-Za-z0-9_]+$"
+                                type: string
+                              not_contains:
+                                description: Text that it must not contain.
+                                maxLength: 1000
+                                minLength: 1
+                                type: string
+                              not_equals:
+                                description: A value that it must not equal.
+                                x-kubernetes-preserve-unknown-fields: true
+                              not_matches:
+                                description: A regular expression that it must not match.
+                                maxLength: 1000
+                                minLength: 1
+                                type: string
+                              optional:
+                                description: True if the assertion passes while it is absent.
+                                type: boolean
+                            type: object
+                          maxItems: 32
+                          type: array
                         basic_auth:
                           description: Credentials for the server.
                           properties:
@@ -355,6 +445,59 @@ spec:
                           maximum: 3650
                           minimum: 0
                           type: integer
+                        oauth2:
+                          description: Gets a bearer token with OAuth 2.0 client credentials. Without a token, the target is UNKNOWN.
+                          properties:
+                            ca_file:
+                              description: "CA certificates to trust instead of the system's, as PEM; may be the server's own certificate."
+                              maxLength: 1000
+                              minLength: 1
+                              type: string
+                            ca_secret:
+                              description: "The secret to use instead of `ca_file`."
+                              maxLength: 100
+                              minLength: 1
+                              type: string
+                            client_id:
+                              description: The client id.
+                              maxLength: 1000
+                              minLength: 1
+                              type: string
+                            client_secret_file:
+                              description: The file that holds the client secret.
+                              maxLength: 1000
+                              minLength: 1
+                              type: string
+                            client_secret_secret:
+                              description: "The entry of `secrets:` that holds the client secret."
+                              maxLength: 100
+                              minLength: 1
+                              type: string
+                            endpoint_params:
+                              additionalProperties:
+                                maxLength: 4096
+                                minLength: 1
+                                type: string
+                              description: "Additional parameters of the token request, such as `audience`."
+                              maxProperties: 32
+                              type: object
+                            scopes:
+                              description: Scopes to request.
+                              items:
+                                maxLength: 1000
+                                minLength: 1
+                                type: string
+                              maxItems: 32
+                              type: array
+                            token_url:
+                              description: The URL of the token endpoint.
+                              maxLength: 2000
+                              pattern: "^https?://"
+                              type: string
+                          required:
+                            - token_url
+                            - client_id
+                          type: object
                         proxy_auth:
                           description: Credentials for the proxy.
                           properties:

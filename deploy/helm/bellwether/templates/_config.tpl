@@ -22,7 +22,18 @@
   "auth" dict }}
 {{- /* The default is left out, because older images reject the key, and it would restart the pods. */}}
 {{- if eq (int .Values.voters) 5 }}{{ $_ := set $defaults.cluster "voters" 5 }}{{ end }}
-{{- mergeOverwrite $defaults (deepCopy .Values.config) | toYaml }}
+{{- $config := mergeOverwrite $defaults (deepCopy .Values.config) }}
+{{- with .Values.kubePrometheusNamespace }}
+{{- $source := required "kubePrometheusNamespace needs kubernetes.name" $.Values.kubernetes.name }}
+{{- $history := $config.history | default dict }}
+{{- $files := $history.monitor_files | default list }}
+{{- range list "token" "ca.crt" }}
+{{- $path := printf "/var/run/secrets/kubernetes.io/serviceaccount/%s" . }}
+{{- $files = append $files (dict "source" $source "namespace" $.Values.kubePrometheusNamespace "path" $path) }}
+{{- end }}
+{{- $config = set $config "history" (set $history "monitor_files" $files) }}
+{{- end }}
+{{- toYaml $config }}
 {{- end }}
 
 {{/* `declarations`, with the source from `kubernetes`. */}}
@@ -31,6 +42,7 @@
 {{- if .Values.kubernetes.name }}
 {{- $keys := dict }}
 {{- range $key, $value := .Values.kubernetes }}{{ if $value }}{{ $keys = set $keys $key $value }}{{ end }}{{ end }}
+{{- if .Values.kubePrometheusNamespace }}{{ $keys = set $keys "prometheus_operator" true }}{{ end }}
 {{- $source := dict "kubernetes" $keys }}
 {{- $declared = set $declared "sources" (prepend ($declared.sources | default list) $source) }}
 {{- end }}

@@ -80,10 +80,26 @@ rules:
     resources: [checks/status, maintenancewindows/status]
     verbs: [patch]
   {{- end }}
-  {{- if $.Values.kubernetes.prometheus_operator }}
+  {{- if or $.Values.kubernetes.prometheus_operator $.Values.kubePrometheusNamespace }}
   - apiGroups: [monitoring.coreos.com]
-    resources: [servicemonitors, podmonitors, probes, prometheusrules]
+    resources: [servicemonitors, podmonitors, probes, prometheusrules, scrapeconfigs]
     verbs: [list]
+  # These have no effect, and are listed to report that.
+  - apiGroups: [monitoring.coreos.com]
+    resources: [alertmanagerconfigs, alertmanagers, prometheuses, prometheusagents, thanosrulers]
+    verbs: [list]
+  # For a ScrapeConfig with the role Endpoints.
+  - apiGroups: [""]
+    resources: [endpoints]
+    verbs: [list]
+  {{- end }}
+  {{- if $.Values.kubePrometheusNamespace }}
+  # Kubelets, the control plane, and exporters behind kube-rbac-proxy.
+  - apiGroups: [""]
+    resources: [nodes/metrics]
+    verbs: [get]
+  - nonResourceURLs: [/metrics, /metrics/slis]
+    verbs: [get]
   {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1

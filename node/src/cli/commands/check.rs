@@ -62,7 +62,8 @@ pub(crate) fn run(args: &ValidateArgs, output: &Output) -> Result<Verdict, CliEr
 /// Returns true if the cluster may well store what a reference names. That is rare for a receiver, and for a name that
 /// is close to a local one.
 pub(super) fn may_be_stored(problem: &ConfigProblem) -> bool {
-    problem.key.ends_with("secret") && problem.code != Some(ProblemCode::MisspelledSecret)
+    let names_secret = problem.key.ends_with("secret") || problem.key.contains(".secrets.");
+    names_secret && problem.code != Some(ProblemCode::MisspelledSecret)
 }
 
 pub(super) fn as_warning(mut problem: ConfigProblem) -> ConfigProblem {

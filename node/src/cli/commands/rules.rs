@@ -16,13 +16,14 @@ use cli::{
     route::{self, RouteCommand},
     text::counted,
 };
+use model::decode::Fields;
 use pager::Alertmanager;
 use profiles::{Catalog, Profile, unit::ProfileTest};
 use serde_json::json;
 
 use super::check::{as_warning, may_be_stored, report_invalid, warn};
 use crate::config::{
-    Config, ConfigInputs, ConfigProblem, InvalidConfig, document, document_with_warnings,
+    Config, ConfigInputs, ConfigProblem, InvalidConfig, document, document_values,
 };
 
 /// `bellwether rule`.
@@ -112,9 +113,15 @@ fn routes(
 ) -> Result<(Alertmanager, Vec<ConfigProblem>), InvalidConfig> {
     let mut read = Alertmanager::default();
     let mut is_main_file = false;
-    let (problems, warnings) = document_with_warnings(file, &mut |root| {
-        is_main_file = root.raw("alerts").is_some();
-        read = Alertmanager::decode(root, file);
+    let (problems, warnings) = document_values(file, &mut |value, problems| {
+        if value.is_null() {
+            *value = json!({});
+        }
+        is_main_file = !value["alerts"].is_null();
+        pager::remove_empty_settings(value);
+        if let Some(fields) = Fields::new(value, "", problems) {
+            read = fields.decode_all(|root| Alertmanager::decode(root, file));
+        }
     });
     if is_main_file {
         let inputs = ConfigInputs { file: Some(file.to_owned()), ..ConfigInputs::default() };
@@ -214,9 +221,8 @@ fn test_file(file: &Path) -> Result<TestFile, InvalidConfig> {
     let mut problems = Vec::new();
     for file in find(&profile_files)? {
         problems.extend(document(&file, &mut |root| {
-            let mut add = |entry: &mut model::decode::Fields<'_>| {
-                catalog.add(entry, configuration::dashboard::validate)
-            };
+            let mut add =
+                |entry: &mut Fields<'_>| catalog.add(entry, configuration::dashboard::validate);
             // A file has one profile, or is a configuration.
             if root.raw(profiles::KEY.name).is_some() {
                 profiles.extend(root.each(profiles::KEY.name, profiles::MAX_ENTRIES, add));

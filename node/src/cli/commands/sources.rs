@@ -3,7 +3,8 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     io::IsTerminal,
-    path::PathBuf,
+    path::{Path, PathBuf},
+    sync::Arc,
     time::Duration,
 };
 
@@ -51,6 +52,9 @@ pub(crate) struct SourcesArgs {
     /// Configuration file with the sources to test
     #[arg(short, long, global = true, value_name = "FILE", requires = "dry_run")]
     config: Option<PathBuf>,
+    /// Save the responses of AWS, Azure and Google Cloud to this file, redacted, for a bug report
+    #[arg(long, global = true, value_name = "FILE", requires = "dry_run")]
+    save_responses: Option<PathBuf>,
     /// The only verb, which may be left out.
     #[command(subcommand)]
     _verb: Option<SourceVerb>,
@@ -96,13 +100,44 @@ pub(crate) async fn run_dry(args: &SourcesArgs, output: &Output) -> Result<Verdi
     for spec in remote {
         note(&format!("skipping {}, which runs on an agent", spec.id));
     }
-    let tried = join_all(
-        sources
-            .into_iter()
-            .map(async |spec| run_source(spec, &*probes.build(spec, Origin::Config)).await),
-    )
-    .await;
-    show(&Value::Array(tried), output)
+    let built: Vec<Arc<dyn Probe>> =
+        sources.iter().map(|spec| probes.build(spec, Origin::Config)).collect();
+    if args.save_responses.is_some() {
+        built.iter().filter_map(|probe| probe.source()).for_each(|one| one.record_responses());
+    }
+    let runs = sources.iter().zip(&built).map(|(spec, probe)| run_source(spec, &**probe));
+    let tried = join_all(runs).await;
+    let verdict = show(&Value::Array(tried), output)?;
+    if let Some(path) = &args.save_responses {
+        save_responses(path, &sources, &built)?;
+    }
+    Ok(verdict)
+}
+
+/// Writes the recorded responses, without the names of their sources.
+fn save_responses(
+    path: &Path,
+    specs: &[&ResourceSpec],
+    probes: &[Arc<dyn Probe>],
+) -> Result<(), CliError> {
+    let mut recordings = Vec::new();
+    for (spec, probe) in specs.iter().zip(probes) {
+        match probe.source().and_then(|source| source.recorded_responses()) {
+            Some(mut recording) => {
+                recording["kind"] = json!(spec.check.kind());
+                recordings.push(recording);
+            }
+            None => note(&format!("{} has no responses to save; only cloud sources do", spec.id)),
+        }
+    }
+    let document = json!({"version": env!("CARGO_PKG_VERSION"), "sources": recordings});
+    std::fs::write(path, format!("{document:#}\n"))
+        .map_err(|error| CliError::Failed(format!("cannot write {}: {error}", path.display())))?;
+    note(&format!(
+        "saved the redacted responses to {}; read it before you share it",
+        path.display()
+    ));
+    Ok(())
 }
 
 /// Runs one source and returns its state in the format of `GET …/sources`.

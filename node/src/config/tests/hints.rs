@@ -44,7 +44,7 @@ fn keys_of_a_resource_point_to_the_right_key() {
         ("check: {http: {fail_if_not_ssl: true}}", "the scheme of `url`"),
         ("check: {http: {preferred_ip_protocol: ip4}}", "IPv4 addresses are tried first"),
         ("check: {http: {fail_if_not_matches_regexp: [a]}}", "use `body_regex`"),
-        ("check: {http: {fail_if_body_matches_regexp: [a]}}", "cannot fail on a match"),
+        ("check: {http: {fail_if_body_matches_regexp: [a]}}", "not_matches"),
         ("check: {http: {timeout: 1s}}", "set it on the resource"),
         ("check: {http: {follow_redirects: true}}", "from 0 to 20, such as 3, found true"),
     ] {

@@ -30,7 +30,10 @@ scrape_configs:
     scrape_timeout: 0s
     bearer_token_file: /absent/token
     proxy_url: ''
-    consul_sd_configs: []
+    docker_sd_configs: []
+    scrape_classic_histograms: true
+    dns_sd_configs: [{names: [a.example], type: srv}]
+    consul_sd_configs: [{server: 'consul.example:8500', token: k3y, services: [], tags: }]
     tls_config: {ca_file: /absent/ca.crt, insecure_skip_verify: True}
     file_sd_configs: [{files: [absent/*.json], refresh_interval: 5m}]
     kubernetes_sd_configs: [{role: endpoints, api_server: null, namespaces: {own_namespace: true}}]
@@ -47,22 +50,24 @@ scrape_configs:
 fn a_key_without_effect_gets_a_warning_at_its_line() {
     let files = with(
         "runtime: {gogc: 50}\nglobal: {query_log_file: q.log}\nrule_files: [absent.yml]\nremote_write:\n\
-         - {url: 'http://a/w', queue_config: {max_shards: 4}, send_exemplars: false}\n- {url: 'http://a/w'}\n",
+         - {url: 'http://a/w', queue_config: {max_shards: 4}, send_exemplars: false}\n- {url: 'http://a/w'}\n\
+         remote_read: [{url: 'http://a/r'}]\n",
     );
     let expected = [
         "1 runtime",
         "2 global.query_log_file",
         "3 rule_files[0]",
         "5 remote_write[0].queue_config.max_shards",
+        "7 remote_read",
     ];
     assert_eq!(warnings(&files), expected);
 }
 
 #[test]
 fn an_unsupported_or_invalid_key_is_rejected_once_at_its_line() {
-    let text = "global: {scrape_interval: soon}\nremote_read: [{url: 'http://a/r'}]\n\
+    let text = "global: {scrape_interval: soon}\nremote_read: [{url: 'http://a/r', read_recent: true}]\n\
         remote_write: [{url: 'http://a/w', sigv4: {}}]\nscrape_configs:\n\
-        - {job_name: a, consul_sd_configs: [{server: c}]}\n- {job_name: b, static_config: []}\n\
+        - {job_name: a, gce_sd_configs: [{zone: c}]}\n- {job_name: b, static_config: []}\n\
         - {job_name: c, kubernetes_sd_configs: [{role: node, selectors: [{role: pod}]}]}\n\
         scrape_config_files: [jobs/*.yml]\n";
     let included = ("etc/jobs/more.yml", "scrape_configs:\n- {job_name: a}\n");
@@ -71,7 +76,7 @@ fn an_unsupported_or_invalid_key_is_rejected_once_at_its_line() {
         ("p.yml:1:", "global.scrape_interval"),
         ("p.yml:2:", "`remote_read` is not supported"),
         ("p.yml:3:", "`sigv4` is not supported"),
-        ("p.yml:5:", "`consul_sd_configs` is not supported"),
+        ("p.yml:5:", "select them with `resource_sd_configs`"),
         ("p.yml:6:", "did you mean `static_configs`"),
         ("p.yml:7:", "selectors[0].role"),
         ("more.yml:2:", "another job is named"),

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, env, time::Duration};
 
-use client::{http::describe_chain, retry::retry_after};
+use client::retry::retry_after;
 use history::{Endpoint, read_response};
 use model::WallTime;
 use opentelemetry_proto::tonic::{
@@ -96,10 +96,7 @@ impl Collector {
         let transient = |reason| Loss::of_batch(reason, Some(Duration::ZERO));
         let request = self.endpoint.request(Method::POST, self.endpoint.url.clone()).await;
         let request = request.map_err(transient)?.header(CONTENT_TYPE, "application/x-protobuf");
-        let response = client::http::send(request.body(body))
-            .await
-            .map_err(describe_chain)
-            .map_err(transient)?;
+        let response = self.endpoint.send(request.body(body)).await.map_err(transient)?;
         if let status @ (StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN) = response.status() {
             // The body is omitted, because collectors repeat the rejected token in it.
             let reason = format!("HTTP {status}; check the credentials and headers in `tracing`");

@@ -212,15 +212,39 @@ fn a_json_query_keeps_its_path_and_the_type_of_its_value() {
         let check = &imported.resource("web")["check"]["http"];
         assert_eq!(check["json_path"], path);
         assert_eq!(check["equals"], equals);
+        assert_lists(&imported.messages, &["web: note: JSONata steps into lists"]);
     }
+}
+
+#[test]
+fn negative_and_numeric_conditions_become_assertions() {
+    let query = |operator: &str| json!({"type": "json-query", "jsonPath": "free", "jsonPathOperator": operator, "expectedValue": "1"});
+    for (settings, expected) in [
+        (
+            json!({"type": "keyword", "keyword": "error", "invertKeyword": true}),
+            json!({"body": {"not_contains": "error"}}),
+        ),
+        (query(">="), json!({"json": "$.free", "at_least": 1})),
+        (query("!="), json!({"json": "$.free", "not_equals": 1, "not_matches": "^(1|null)$"})),
+    ] {
+        let imported = Imported::monitor(&settings);
+        assert_eq!(imported.resource("web")["check"]["http"]["assert"], json!([expected]));
+        assert_lists(&imported.messages, &["1 check: 1 converted"]);
+    }
+}
+
+#[test]
+fn a_known_setting_that_the_type_does_not_use_is_listed() {
+    let imported =
+        Imported::monitor(&json!({"saveResponse": true, "maxredirects": 3, "userId": 1}));
+    assert_lists(&imported.messages, &["other types: `saveResponse`\n", "1 check: 1 converted"]);
 }
 
 #[test]
 fn a_weaker_check_is_partial() {
     for settings in [
-        json!({"type": "keyword", "keyword": "error", "invertKeyword": true}),
         json!({"type": "json-query", "jsonPath": "total-used", "expectedValue": "1"}),
-        json!({"type": "json-query", "jsonPath": "free", "jsonPathOperator": ">", "expectedValue": "1"}),
+        json!({"type": "json-query", "jsonPath": "free", "jsonPathOperator": ">", "expectedValue": "many"}),
         json!({"type": "dns", "hostname": "shop.example", "conditions": [{"operator": "contains"}]}),
         json!({"cacheBust": true}),
         json!({"ipFamily": "ipv6"}),
@@ -318,4 +342,16 @@ fn monitor_without_an_id_keeps_its_tags() {
     let imported =
         Imported::monitor(&json!({"id": null, "tags": [{"name": "site", "value": "bonn"}]}));
     assert_eq!(imported.resource("web")["labels"], json!({"site": "bonn"}));
+}
+
+#[test]
+fn oauth2_is_converted_without_printing_its_secret() {
+    let imported = Imported::monitor(&json!({
+        "authMethod": "oauth2-cc", "oauth_token_url": "https://login.example/token", "oauth_client_id": "me",
+        "oauth_client_secret": "hunter2", "oauth_scopes": "a b", "oauth_audience": "shop",
+    }));
+    let oauth2 = &imported.document["resources"][0]["check"]["http"]["oauth2"];
+    assert_eq!(oauth2["scopes"], json!(["a", "b"]), "{}", imported.messages);
+    assert_eq!(oauth2["endpoint_params"]["audience"], "shop");
+    assert!(!imported.document.to_string().contains("hunter2"));
 }

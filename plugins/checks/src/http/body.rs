@@ -1,4 +1,4 @@
-//! Reads a response body within limits and evaluates the body assertions.
+//! Reads a response body within limits, and limits the threads that evaluate it.
 
 use std::{
     borrow::Cow,
@@ -9,29 +9,16 @@ use std::{
 use client::{Budget, Phase, ProbeError};
 use hyper::{HeaderMap, body::Bytes, header::CONTENT_TYPE};
 use model::Miss;
-use regex::bytes::{Regex, RegexBuilder};
 use serde_json::Value;
-use serde_json_path::{JsonPath, NodeList};
 use tokio::{
     sync::Semaphore,
     task::{JoinError, spawn_blocking},
     time::{Instant, timeout_at},
 };
 
-use super::{
-    HttpCheck, charset,
-    declared::path,
-    decompress,
-    json_path::query,
-    pattern::{DeadlineExceeded, Pattern},
-    response::HttpResponse,
-};
+use super::{charset, decompress, pattern::DeadlineExceeded, response::HttpResponse};
 
 pub(super) const MAX_BODY: usize = 1024 * 1024;
-/// Maximum compiled size of a pattern, the same as in validation.
-const MAX_PATTERN: usize = 1 << 20;
-/// Maximum characters of a value in a failure reason.
-const MAX_VALUE_CHARS: usize = 60;
 /// A body without assertions and of unknown length may be an endless stream. It counts as complete after this idle
 /// time, or after the total time below.
 const STREAM_IDLE_TIMEOUT: Duration = Duration::from_millis(200);
@@ -50,81 +37,16 @@ impl Default for BodyThreads {
     }
 }
 
-/// One assertion on a body.
-#[derive(Debug)]
-pub(super) enum BodyCheck {
-    /// The body contains a string.
-    Contains { text: String, finder: Regex },
-    /// The body matches a regular expression.
-    Matches { text: String, pattern: Pattern },
-    /// A JSONPath matches something in the body, or the expected value.
-    Finds { path: JsonPath, text: String, equals: Option<Value> },
-}
-
-impl BodyCheck {
-    /// Compiles all body assertions of a check.
-    pub(super) fn all(check: &HttpCheck) -> Result<Vec<Self>, String> {
-        let contains = check.body_contains.as_deref().map(Self::contains).transpose()?;
-        let matches = check.body_regex.as_deref().map(Self::matches).transpose()?;
-        let equals = check.equals.as_deref();
-        let finds = check.json_path.as_deref().map(|path| Self::finds(path, equals)).transpose()?;
-        Ok(contains.into_iter().chain(matches).chain(finds).collect())
-    }
-
-    fn contains(text: &str) -> Result<Self, String> {
-        let built = RegexBuilder::new(&regex::escape(text)).size_limit(MAX_PATTERN).build();
-        let finder = built.map_err(|error| format!("cannot search for {text:?}: {error}"))?;
-        Ok(Self::Contains { text: text.to_owned(), finder })
-    }
-
-    fn matches(text: &str) -> Result<Self, String> {
-        let pattern = Pattern::new(text, MAX_PATTERN, true)?;
-        Ok(Self::Matches { text: text.to_owned(), pattern })
-    }
-
-    fn finds(text: &str, equals: Option<&str>) -> Result<Self, String> {
-        let path = path::parse(text)?;
-        let equals = equals.map(serde_json::from_str).transpose();
-        let equals = equals.map_err(|error| format!("`equals` is not JSON: {error}"))?;
-        Ok(Self::Finds { path, text: text.to_owned(), equals })
-    }
-
-    fn evaluate(&self, body: &BodyText<'_>, until: Clock) -> Result<(), ProbeError> {
-        let mismatch = match self {
-            Self::Contains { text, finder } => {
-                let is_there = body.texts().any(|text| finder.is_match(text));
-                (!is_there).then(|| format!("body does not contain {text:?}"))
-            }
-            Self::Matches { text, pattern } => {
-                let mut found = false;
-                for body in body.texts() {
-                    found = found || pattern.is_match(body, until)?;
-                }
-                (!found).then(|| format!("body does not match {text:?}"))
-            }
-            Self::Finds { path, text, equals } => {
-                // JSON is UTF-8 by specification, regardless of the headers.
-                let json: Value = serde_json::from_slice(body.raw)
-                    .or_else(|_| serde_json::from_slice(&body.decoded))
-                    .map_err(|error| ProbeError::failed(format!("body is not JSON: {error}")))?;
-                let found = query(path, text, &json, until)?;
-                find(&found, text, equals.as_ref()).err()
-            }
-        };
-        mismatch.map_or(Ok(()), |reason| Err(ProbeError::failed(reason)))
-    }
-}
-
 impl From<DeadlineExceeded> for ProbeError {
     /// The message is constant, so that it is reported only once.
     fn from(_: DeadlineExceeded) -> Self {
-        let detail = "evaluating the body takes too long; simplify `json_path` or `body_regex`, or raise `timeout`";
+        let detail = "evaluating the body takes too long; simplify the JSONPaths and patterns, or raise `timeout`";
         Self::missed(Miss::NoProber, detail)
     }
 }
 
 /// A raw body with its content encodings and content type.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub(super) struct RawBody {
     bytes: Vec<u8>,
     encodings: Vec<String>,
@@ -132,16 +54,21 @@ pub(super) struct RawBody {
 }
 
 /// A body both decoded to UTF-8 and raw, because servers often declare the wrong charset.
-struct BodyText<'a> {
+pub(super) struct BodyText<'a> {
     decoded: Cow<'a, [u8]>,
     raw: &'a [u8],
 }
 
 impl BodyText<'_> {
     /// Returns the decoded body, and the raw body if it differs.
-    fn texts(&self) -> impl Iterator<Item = &[u8]> {
+    pub(super) fn texts(&self) -> impl Iterator<Item = &[u8]> {
         let other = Some(self.raw).filter(|raw| **raw != *self.decoded);
         std::iter::once(&*self.decoded).chain(other)
+    }
+
+    pub(super) fn json(&self) -> Result<Value, serde_json::Error> {
+        // JSON is UTF-8 by specification, regardless of the headers.
+        serde_json::from_slice(self.raw).or_else(|_| serde_json::from_slice(&self.decoded))
     }
 }
 
@@ -156,6 +83,17 @@ impl RawBody {
     /// Removes the content encodings.
     pub(super) fn decompress(self) -> Result<Vec<u8>, ProbeError> {
         decompress::decompress(&self.encodings, self.bytes).map_err(ProbeError::failed)
+    }
+
+    /// Decompresses and decodes the body, and passes it to `read`.
+    pub(super) fn with_text<T>(
+        mut self,
+        read: impl FnOnce(&BodyText<'_>) -> T,
+    ) -> Result<T, ProbeError> {
+        let content_type = self.content_type.take();
+        let raw = self.decompress()?;
+        let decoded = charset::to_utf8(&raw, content_type.as_deref());
+        Ok(read(&BodyText { decoded, raw: &raw }))
     }
 
     /// Returns the number of bytes received.
@@ -217,16 +155,6 @@ pub(super) async fn drain(
     Ok(received)
 }
 
-/// Evaluates all assertions.
-pub(super) async fn evaluate(
-    checks: &Arc<[BodyCheck]>,
-    body: RawBody,
-    threads: &BodyThreads,
-    budget: Budget,
-) -> Result<(), ProbeError> {
-    on_thread(checks, threads, budget, |checks, until| evaluate_all(checks, body, until)).await
-}
-
 /// Runs an evaluation on a limited pool of threads. Threads cannot be cancelled, so `work` must stop itself shortly
 /// after the deadline that it is given.
 pub(super) async fn on_thread<C: Send + Sync + 'static, T: Send + 'static>(
@@ -273,42 +201,6 @@ fn timeout_error(response: &HttpResponse) -> ProbeError {
         .map_reason(|_| format!("timed out {} {progress} ({peer})", Phase::Body))
 }
 
-fn evaluate_all(checks: &[BodyCheck], body: RawBody, until: Clock) -> Result<(), ProbeError> {
-    let bytes = decompress::decompress(&body.encodings, body.bytes).map_err(ProbeError::failed)?;
-    let body = RawBody { bytes, ..body };
-    let decoded = charset::to_utf8(&body.bytes, body.content_type.as_deref());
-    let text = BodyText { decoded, raw: &body.bytes };
-    checks.iter().try_for_each(|check| check.evaluate(&text, until))
-}
-
-fn find(found: &NodeList<'_>, text: &str, equals: Option<&Value>) -> Result<(), String> {
-    let Some(first) = found.first() else {
-        return Err(format!("{text} matches nothing"));
-    };
-    match equals {
-        Some(expected) if !found.iter().any(|value| same(value, expected)) => {
-            Err(format!("{text} is {}, not {}", abbreviate(first), abbreviate(expected)))
-        }
-        _ => Ok(()),
-    }
-}
-
-/// Equality of JSON values, where 1 and 1.0 are the same number.
-fn same(left: &Value, right: &Value) -> bool {
-    match (left, right) {
-        (Value::Number(a), Value::Number(b)) => a == b || a.as_f64() == b.as_f64(),
-        _ => left == right,
-    }
-}
-
-fn abbreviate(value: &Value) -> String {
-    let text = value.to_string();
-    match text.char_indices().nth(MAX_VALUE_CHARS) {
-        Some((end, _)) => format!("{}…", &text[..end]),
-        None => text,
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use std::time::Duration;
@@ -317,9 +209,9 @@ mod tests {
 
     use super::*;
 
-    async fn judged(checks: &Arc<[BodyCheck]>, threads: &BodyThreads) -> Result<(), ProbeError> {
+    async fn judged(checks: &Arc<[()]>, threads: &BodyThreads) -> Result<(), ProbeError> {
         let budget = Budget::until(Instant::now() + Duration::from_secs(1));
-        evaluate(checks, RawBody::new(b"ok".to_vec(), &HeaderMap::new()), threads, budget).await
+        on_thread(checks, threads, budget, |_, _| Ok(())).await
     }
 
     fn is_overload(judged: &Result<(), ProbeError>) -> bool {
@@ -328,7 +220,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn evaluation_waits_for_a_thread_until_the_deadline() {
-        let checks: Arc<[BodyCheck]> = vec![BodyCheck::contains("ok").unwrap()].into();
+        let checks: Arc<[()]> = vec![()].into();
         let threads = BodyThreads(Arc::new(Semaphore::new(1)));
         assert_eq!(judged(&checks, &threads).await, Ok(()));
         let busy = threads.0.acquire().await.unwrap();
@@ -340,7 +232,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn check_with_a_running_evaluation_gets_no_second_thread() {
-        let checks: Arc<[BodyCheck]> = vec![BodyCheck::contains("ok").unwrap()].into();
+        let checks: Arc<[()]> = vec![()].into();
         let threads = BodyThreads(Arc::new(Semaphore::new(2)));
         let evaluation = Arc::clone(&checks);
         let second = judged(&checks, &threads).await;

@@ -1,5 +1,6 @@
 //! Configuration and metrics of `http` checks.
 
+pub(super) mod assertions;
 pub(super) mod keys;
 pub(super) mod path;
 #[cfg(test)]
@@ -22,6 +23,9 @@ use serde::Deserialize;
 use serde_json::{Map, Value};
 use url::Url;
 
+use self::assertions::{AssertionKeys, Operator};
+use super::oauth2::OAuth2Keys;
+
 /// See [`Check::ABOUT`].
 #[derive(Clone, Deserialize)]
 #[serde(from = "RawHttpCheck")]
@@ -36,12 +40,10 @@ pub struct HttpCheck {
     pub(super) body: Option<String>,
     pub(super) bearer_token: Option<SecretRef>,
     pub(super) basic_auth: Option<BasicAuth>,
+    pub(super) oauth2: Option<OAuth2Keys>,
     pub(super) status: Vec<StatusRange>,
-    pub(super) body_contains: Option<String>,
-    pub(super) body_regex: Option<String>,
-    pub(super) json_path: Option<String>,
-    /// The JSON text that the value at `json_path` must equal. If absent, the value only has to exist.
-    pub(super) equals: Option<String>,
+    /// The items of `assert`, after those that `body_contains`, `body_regex` and `json_path` abbreviate.
+    pub(super) assertions: Vec<AssertionKeys>,
     pub(super) follow_redirects: u8,
     pub(super) verify: bool,
     pub(super) min_days: Option<u32>,
@@ -62,11 +64,14 @@ struct RawHttpCheck {
     bearer_token_file: Option<String>,
     bearer_token_secret: Option<String>,
     basic_auth: Option<BasicAuth>,
+    oauth2: Option<OAuth2Keys>,
     status: Option<Vec<StatusRange>>,
     body_contains: Option<String>,
     body_regex: Option<String>,
     json_path: Option<String>,
     equals: Option<Value>,
+    #[serde(default)]
+    assert: Vec<AssertionKeys>,
     #[serde(default)]
     follow_redirects: u8,
     verify: Option<bool>,
@@ -128,6 +133,14 @@ impl From<RawHttpCheck> for HttpCheck {
                 Header::Secret { secret } => secret_headers.insert(name, secret),
             };
         }
+        let shorthands = [
+            raw.body_contains
+                .map(|text| AssertionKeys::on_body("body_contains", Operator::Contains, text)),
+            raw.body_regex
+                .map(|text| AssertionKeys::on_body("body_regex", Operator::Matches, text)),
+            raw.json_path.map(|path| AssertionKeys::on_json(path, raw.equals)),
+        ];
+        let assertions = shorthands.into_iter().flatten().chain(raw.assert).collect();
         Self {
             url: raw.url,
             method: raw.method.unwrap_or_else(|| "GET".to_owned()),
@@ -137,11 +150,9 @@ impl From<RawHttpCheck> for HttpCheck {
             body: raw.body,
             bearer_token: SecretRef::of(raw.bearer_token_file, raw.bearer_token_secret),
             basic_auth: raw.basic_auth,
+            oauth2: raw.oauth2,
             status: raw.status.unwrap_or_else(|| vec![StatusRange::SUCCESS]),
-            body_contains: raw.body_contains,
-            body_regex: raw.body_regex,
-            json_path: raw.json_path,
-            equals: raw.equals.map(|value| value.to_string()),
+            assertions,
             follow_redirects: raw.follow_redirects,
             verify: raw.verify.unwrap_or(true),
             min_days: raw.min_days,
@@ -167,7 +178,12 @@ impl HttpCheck {
     pub(super) fn server_secrets(&self) -> impl Iterator<Item = &str> {
         let password = self.basic_auth.as_ref().map(|auth| &auth.password);
         let named = self.bearer_token.iter().chain(password).filter_map(SecretRef::name);
+        let named = named.chain(self.oauth2.as_ref().and_then(OAuth2Keys::client_secret_name));
         named.chain(self.secret_headers.values().chain(&self.other_secrets).map(String::as_str))
+    }
+
+    fn target_destinations(&self) -> Vec<SecretDestination> {
+        Url::parse(&self.url).map(|url| self.routing().destinations(&url)).unwrap_or_default()
     }
 
     /// Returns the settings that determine which servers and proxies can read the requests.
@@ -208,11 +224,16 @@ resources:
         Metric::new("body_bytes", "bytes", "The size of the body as it is sent.")
             .needing("a body or a `Content-Length`"),
         timings::CERTIFICATE,
+        Metric::new("value:*", "", "A number from the response, by the `metric` of its assertion.")
+            .needing("an assertion with this `metric`"),
     ]);
 
     fn validate(document: &Map<String, Value>, found: &mut KeyProblems) {
         validate_certificates(document, found);
         keys::validate(document, found);
+        if let Some(Value::Array(items)) = document.get("assert") {
+            assertions::validate(items, found);
+        }
     }
 
     fn normalize(document: &mut Map<String, Value>) {
@@ -224,12 +245,14 @@ resources:
     }
 
     fn destinations(&self) -> Vec<SecretDestination> {
-        Url::parse(&self.url).map(|url| self.routing().destinations(&url)).unwrap_or_default()
+        // `token_url` can have variables too.
+        let issuers = self.oauth2.iter().flat_map(OAuth2Keys::destinations);
+        self.target_destinations().into_iter().chain(issuers).collect()
     }
 
     fn secrets_used(&self) -> Vec<(String, SecretDestination)> {
         let request_routing = self.routing();
-        let places = self.destinations();
+        let places = self.target_destinations();
         let named = self.server_secrets();
         let own =
             named.flat_map(|name| places.iter().map(|place| (name.to_owned(), place.clone())));
@@ -237,12 +260,16 @@ resources:
         let servers = Url::parse(&self.url).map(|url| tls_destinations(&request_routing, &url));
         own.chain(of_proxy.map(str::to_owned).zip(request_routing.proxy()))
             .chain(self.certificates.secrets_used(&servers.unwrap_or_default()))
+            .chain(self.oauth2.iter().flat_map(OAuth2Keys::secrets_used))
             .collect()
     }
 
     fn has_same_destinations(&self, previous: &Self) -> bool {
         let origin = |check: &Self| Url::parse(&check.url).ok().map(|url| url.origin());
-        self.routing() == previous.routing() && origin(self) == origin(previous)
+        let issuer = |check: &Self| check.oauth2.as_ref().and_then(OAuth2Keys::origin);
+        self.routing() == previous.routing()
+            && origin(self) == origin(previous)
+            && issuer(self) == issuer(previous)
     }
 
     fn is_repeatable(&self) -> bool {

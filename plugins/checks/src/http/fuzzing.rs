@@ -89,13 +89,13 @@ impl Harness {
         if let Some(status) = metrics.get("status_code") {
             assert!((100.0..1_000.0).contains(&status), "status {status}");
         }
-        let is_stored = !probe.plan.checks.is_empty();
+        let is_stored = !probe.plan.assertions.is_empty();
         assert!(!is_stored || metrics.get("body_bytes").is_none_or(|bytes| bytes <= MAX_BODY));
     }
 }
 
 /// Returns one check for each way to evaluate a response.
-fn checks() -> [HttpCheck; 6] {
+fn checks() -> [HttpCheck; 7] {
     let variants = [
         json!({"body_contains": "ok"}),
         json!({"body_regex": "^(a+)+$|o.?k"}),
@@ -103,6 +103,8 @@ fn checks() -> [HttpCheck; 6] {
         json!({"follow_redirects": 3}),
         json!({"method": "HEAD"}),
         json!({"method": "POST", "body": "x", "follow_redirects": 1}),
+        json!({"assert": [{"header": "Age", "below": 60, "optional": true, "metric": "age"},
+            {"body": {"not_contains": "error"}}, {"json": "$..depth", "not_matches": "^-", "above": 0}]}),
     ];
     variants.map(|mut check: Value| {
         check["url"] = json!("http://shop.example/a?b=c");

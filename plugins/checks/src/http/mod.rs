@@ -3,6 +3,7 @@
 //!
 //! Invariant: a check's response uses at most 300 KiB for its head and 1 MiB for its body, even after decompression.
 
+mod assertion;
 mod body;
 mod charset;
 mod cookies;
@@ -16,6 +17,7 @@ pub mod grpc;
 mod http1;
 mod http2;
 mod json_path;
+mod oauth2;
 mod pattern;
 mod permit;
 mod plan;
@@ -46,6 +48,7 @@ use model::{Metrics, Outcome, spec::Origin};
 use tokio::time::Instant;
 
 use self::{
+    assertion::{Assertion, Recorded},
     cookies::CookieJar,
     credentials::{basic, bearer, secret_header},
     exchange::{RequestStats, Requester},
@@ -56,7 +59,7 @@ use self::{
 };
 
 use crate::tls::TlsFindings;
-use body::BodyThreads;
+use body::{BodyThreads, RawBody};
 
 pub use self::declared::{HttpCheck, keys::http_key};
 
@@ -115,6 +118,7 @@ struct Measurements {
     duration: Option<Duration>,
     status: Option<u16>,
     body_bytes: Option<usize>,
+    recorded: Recorded,
     /// The earliest certificate expiry across all redirects.
     expiry: Option<Expiry>,
 }
@@ -151,10 +155,24 @@ impl HttpProbe {
         budget: Budget,
         measurements: &mut Measurements,
     ) -> Result<Outcome, ProbeError> {
-        let first = self.prepare(budget).await?;
-        let (hop, response) =
-            self.fetch(first, &mut CookieJar::default(), budget, measurements).await?;
-        self.evaluate(&hop, response, budget, measurements).await
+        let mut revocable = self.plan.oauth2.as_deref();
+        loop {
+            let first = self.prepare(budget).await?;
+            let (hop, response) =
+                self.fetch(first, &mut CookieJar::default(), budget, measurements).await?;
+            // A token that was revoked before it expired is no outage, so it is replaced once.
+            let status = response.status();
+            let is_rejected = endpoint::OAuth2::is_rejection(status) && !self.expects(status);
+            let Some(tokens) = revocable.take().filter(|_| is_rejected) else {
+                return self.evaluate(&hop, response, budget, measurements).await;
+            };
+            tokens.expire();
+            response.finish(budget).await;
+        }
+    }
+
+    fn expects(&self, status: u16) -> bool {
+        self.plan.status.iter().any(|range| (range.from..=range.to).contains(&status))
     }
 
     async fn prepare(&self, budget: Budget) -> Result<Prepared, ProbeError> {
@@ -212,6 +230,10 @@ impl HttpProbe {
         if let Some(auth) = &self.plan.basic {
             let both = basic(&self.shared.client.secrets, auth, budget).await?;
             headers.insert(hyper::header::AUTHORIZATION, both);
+        }
+        if let Some(tokens) = &self.plan.oauth2 {
+            let token = tokens.authorization(&self.shared.client, self.origin, budget);
+            headers.insert(hyper::header::AUTHORIZATION, Box::pin(token).await?);
         }
         for (name, secret) in &self.plan.secret_headers {
             headers.insert(name, secret_header(&self.shared.client.secrets, secret, budget).await?);
@@ -283,7 +305,7 @@ impl HttpProbe {
 
     fn check_status(&self, hop: &Hop, response: &HttpResponse) -> Result<(), ProbeError> {
         let status = response.status();
-        if !self.plan.status.iter().any(|range| (range.from..=range.to).contains(&status)) {
+        if !self.expects(status) {
             return Err(reasons::unexpected_status(hop, response, &self.plan.status));
         }
         Ok(())
@@ -297,22 +319,35 @@ impl HttpProbe {
         measurements: &mut Measurements,
     ) -> Result<(), ProbeError> {
         self.check_status(hop, response)?;
-        if self.plan.checks.is_empty() {
+        let assertions = &self.plan.assertions;
+        let needs_body = assertions.iter().any(Assertion::is_on_body);
+        let content = if needs_body {
+            let content = body::read(response, budget).await;
+            measurements.duration = Some(budget.elapsed());
+            let content = content?;
+            measurements.body_bytes = Some(content.len());
+            content
+        } else {
             // Without body assertions, reading the body does not count towards the duration.
             let received = body::drain(response, budget).await?;
             // Only the header has the size of a body that is too large to read, or that HEAD omits.
             let announced = response.content_length().and_then(|bytes| bytes.try_into().ok());
             measurements.body_bytes =
                 announced.or((hop.method != Method::HEAD).then_some(received));
+            RawBody::default()
+        };
+        if assertions.is_empty() {
             return Ok(());
         }
-        let content = body::read(response, budget).await;
-        measurements.duration = Some(budget.elapsed());
-        let content = content?;
-        measurements.body_bytes = Some(content.len());
-        let judged = body::evaluate(&self.plan.checks, content, &self.body_threads, budget).await;
-        measurements.duration = Some(budget.elapsed());
-        judged.map_err(|error| reasons::with_request(hop, error))
+        let headers = response.headers().clone();
+        let recorded = &mut measurements.recorded;
+        let verdict =
+            assertion::evaluate(assertions, headers, content, &self.body_threads, budget, recorded)
+                .await;
+        if needs_body {
+            measurements.duration = Some(budget.elapsed());
+        }
+        verdict.map_err(|error| reasons::with_request(hop, error))
     }
 }
 
@@ -351,6 +386,9 @@ impl Measurements {
         }
         if let Some(expiry) = &self.expiry {
             put(&mut metrics, "certificate_expiry_days", expiry.days_left());
+        }
+        for (name, value) in &self.recorded {
+            put(&mut metrics, name, *value);
         }
         metrics
     }

@@ -9,7 +9,7 @@ use client::{
 };
 use model::{origins::RequestRouting, spec::Origin};
 
-use super::{HttpCheck, declared::tls_destinations, redirect::Hop};
+use super::{HttpCheck, declared::tls_destinations, oauth2::OAuth2Keys, redirect::Hop};
 
 /// The secrets of a check, and the settings that determine their destinations.
 pub(super) struct SecretGuard {
@@ -37,6 +37,7 @@ impl SecretGuard {
             routing: check.routing(),
             secrets: secrets
                 .chain(check.basic_auth.as_ref().map(password))
+                .chain(check.oauth2.as_ref().and_then(OAuth2Keys::client_secret))
                 .chain(headers)
                 .collect(),
             proxy_secret: check.proxy_auth.as_ref().map(password),

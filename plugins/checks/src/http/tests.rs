@@ -1,5 +1,6 @@
 //! Tests of HTTP checks against well-behaved and faulty servers.
 
+mod assertions;
 mod auth;
 mod bodies;
 mod grpc;

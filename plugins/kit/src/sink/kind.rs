@@ -63,6 +63,12 @@ pub trait Resources: Send + Sync {
 
     /// Returns a resource, unless it has been removed.
     fn get(&self, id: &ResourceId) -> Option<Arc<Resource>>;
+
+    /// Returns the resources of all shards that have this label. The default finds none.
+    fn with_label(&self, key: &str, value: &str) -> Vec<Arc<Resource>> {
+        let _ = (key, value);
+        Vec::new()
+    }
 }
 
 type OpenFuture = BoxFuture<'static, Result<Arc<dyn EventSink>, SinkError>>;

@@ -7,7 +7,10 @@
 //! | now CRITICAL | `stopped` | `failed` |
 //! | now MAINTENANCE | `stopped` | `stopped` |
 //! | removed | `deleted` | `deleted` |
-//! | changed by one of the [`OPERATIONS`] | that operation, from [`SchemaVersion::V2`] | by health |
+//! | changed by an operation, such as a failover | that operation, from [`SchemaVersion::V2`] | by health |
+//!
+//! From [`SchemaVersion::V2`], a message that a source has received is its own document, and replaces those that the
+//! declaration, pause and removal of its resource would have.
 //!
 //! The format has no place for a changed declaration, for a change to UNKNOWN, or for a change that leaves `status` as
 //! it was, so those have no document. `previous_status` is `unknown` after UNKNOWN, and empty for `created`.
@@ -16,23 +19,24 @@
 //! labels `user_id` and `version`. `cluster_id` is the resource's cluster as a UUID, or else our own cluster. A number
 //! that was not measured is `null`.
 
-use std::time::Duration;
+use std::{collections::HashMap, time::Duration};
 
 use model::{
-    HealthStatus, Labels, Resource, ResourceId, ResourceType,
-    change::{OPERATIONS, ResourceChange},
+    HealthStatus, Labels, Resource, ResourceType,
+    change::ResourceChange,
     event::{ClusterIdentity, Event, EventKind},
+    infrastructure::{self, ID_LABEL, TYPE_LABEL},
     kind::{Key, ValueType},
+    lifecycle::{LifecycleAction, LifecycleMessage, LifecycleMetadata, LifecycleOrigin},
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
 use uuid::Uuid;
 
+use super::kind::Resources;
+
 /// The time between two rounds of [`metrics`].
 pub const METRICS_INTERVAL: Duration = Duration::from_secs(30);
-
-/// The namespace of derived ids. It is the same for all clusters, so that ids outlive a cluster.
-const NAMESPACE: Uuid = Uuid::from_u128(0x6f1c_52b8_0d47_4e0a_9b63_27e5_c8a4_f913);
 
 /// The version of the documents that a sink's consumers expect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
@@ -40,7 +44,8 @@ const NAMESPACE: Uuid = Uuid::from_u128(0x6f1c_52b8_0d47_4e0a_9b63_27e5_c8a4_f91
 pub enum SchemaVersion {
     /// The documents of 0.3.0: four actions, and the resource id as `container_id`.
     V1,
-    /// Adds the [`OPERATIONS`], and has the engine's id as the `container_id` of a discovered container.
+    /// Adds operations and received messages. A discovered container has the engine's id as its `container_id`, and
+    /// the `type` of its infrastructure.
     V2,
 }
 
@@ -67,55 +72,104 @@ impl TryFrom<u64> for SchemaVersion {
     }
 }
 
-/// Returns the UUID in the label `infrastructure_id`, or else a UUIDv5 of the resource's id.
-#[must_use]
-pub fn infrastructure_id(id: &ResourceId, labels: Option<&Labels>) -> Uuid {
-    label(labels, "infrastructure_id")
-        .and_then(|text| text.parse().ok())
-        .unwrap_or_else(|| Uuid::new_v5(&NAMESPACE, id.as_str().as_bytes()))
+/// Finds the types of infrastructures for one round of [`metrics`], once for each.
+pub struct InfrastructureTypes<'a> {
+    resources: &'a dyn Resources,
+    by_id: HashMap<String, Option<String>>,
 }
 
-/// Returns the lifecycle document of an event, if the format has one for it. `event_id` is the event's id.
+impl<'a> InfrastructureTypes<'a> {
+    /// Starts a round.
+    #[must_use]
+    pub fn new(resources: &'a dyn Resources) -> Self {
+        Self { resources, by_id: HashMap::new() }
+    }
+
+    /// Returns the type of a resource's infrastructure, if any member has one.
+    pub fn of(&mut self, resource: &Resource) -> Option<&str> {
+        let id = label(Some(&resource.spec.labels), ID_LABEL)?;
+        let resources = self.resources;
+        let found = self.by_id.entry(id.to_owned()).or_insert_with(|| {
+            let members = resources.with_label(ID_LABEL, id);
+            let labelled = members.iter().map(|member| (member.id(), &member.spec.labels));
+            infrastructure::type_of(labelled).map(str::to_owned)
+        });
+        found.as_deref()
+    }
+}
+
+/// Returns the lifecycle message of an event, if the format has one for it. Unless a received message has its own,
+/// `event_id` is the event's id.
 #[must_use]
 pub fn lifecycle(
     event: &Event,
     cluster: &ClusterIdentity,
     version: SchemaVersion,
-) -> Option<Value> {
-    let change = match version {
-        SchemaVersion::V1 => None,
-        SchemaVersion::V2 => event.change.as_deref(),
-    };
+) -> Option<LifecycleMessage> {
+    if version == SchemaVersion::V1 {
+        return derive_lifecycle(event, None, cluster);
+    }
+    let is_checked =
+        event.kind == EventKind::StatusUpdated && event.status != HealthStatus::Maintenance;
+    match &event.lifecycle {
+        LifecycleOrigin::Received(received) => {
+            let mut message = received.message.clone();
+            if message.event_id.is_empty() {
+                message.event_id = event.id(cluster).to_string();
+            }
+            Some(message)
+        }
+        LifecycleOrigin::Provisioned if !is_checked && event.change.is_none() => None,
+        LifecycleOrigin::Provisioned | LifecycleOrigin::Derived => {
+            derive_lifecycle(event, event.change.as_deref(), cluster)
+        }
+    }
+}
+
+/// Returns true if the event reports a message that was read from this topic, which therefore has it already.
+#[must_use]
+pub fn is_from_topic(event: &Event, topic: &str) -> bool {
+    matches!(&event.lifecycle, LifecycleOrigin::Received(received) if received.topic == topic)
+}
+
+fn derive_lifecycle(
+    event: &Event,
+    change: Option<&ResourceChange>,
+    cluster: &ClusterIdentity,
+) -> Option<LifecycleMessage> {
     let (action, status) = action_and_status(event, change)?;
     let description = event.description.as_deref();
     let labels = description.map(|description| &description.labels);
     let part_of = description.and_then(|description| description.cluster_id.as_deref());
     let triggered_by = change.map(|change| change.by.as_str()).filter(|by| !by.is_empty());
     let previous = change.map_or(event.previous, |_| Some(event.status));
-    Some(json!({
-        "event_id": event.id(cluster),
-        "infrastructure_id": infrastructure_id(&event.resource_id, labels),
-        "cluster_id": part_of.map_or(cluster.id, as_uuid),
-        "user_id": label(labels, "user_id").unwrap_or_default(),
-        "type": type_name(event.resource_type, labels),
-        "action": action,
-        "status": status,
-        "previous_status": previous.map_or("", |was| status_name(was).unwrap_or("unknown")),
-        "timestamp": change.map_or(event.time, |change| change.at),
-        "metadata": {
-            "cluster_name": description.map_or(event.resource_id.as_str(), |known| &known.name),
-            "node_count": whole(event.metrics.get("node_count")),
-            "version": label(labels, "version").unwrap_or_default(),
-            "triggered_by": triggered_by.unwrap_or("system"),
+    let previous_status = previous.map_or("", |was| status_name(was).unwrap_or("unknown"));
+    let name = description.map_or(event.resource_id.as_str(), |known| known.name.as_str());
+    Some(LifecycleMessage {
+        event_id: event.id(cluster).to_string(),
+        infrastructure_id: infrastructure::id_of(&event.resource_id, labels),
+        cluster_id: part_of.map_or(cluster.id, as_uuid).to_string(),
+        user_id: label(labels, "user_id").unwrap_or_default().to_owned(),
+        infrastructure_type: type_name(event.resource_type, label(labels, TYPE_LABEL)),
+        action,
+        status: status.to_owned(),
+        previous_status: previous_status.to_owned(),
+        timestamp: change.map_or(event.time, |change| change.at).to_string(),
+        metadata: LifecycleMetadata {
+            cluster_name: name.to_owned(),
+            node_count: whole(event.metrics.get("node_count")),
+            version: label(labels, "version").unwrap_or_default().to_owned(),
+            triggered_by: triggered_by.unwrap_or("system").to_owned(),
         },
-    }))
+    })
 }
 
 /// Returns the metrics document of a resource's last observation, if it measured anything. The same observation always
-/// has the same `metric_id`.
+/// has the same `metric_id`. `infrastructure_type` is from [`InfrastructureTypes`].
 #[must_use]
 pub fn metrics(
     resource: &Resource,
+    infrastructure_type: Option<&str>,
     cluster: &ClusterIdentity,
     version: SchemaVersion,
 ) -> Option<Value> {
@@ -129,12 +183,14 @@ pub fn metrics(
             spec.runtime.as_ref().and_then(|runtime| runtime.container_id.as_deref())
         }
     };
+    let shared_type = infrastructure_type.filter(|_| version != SchemaVersion::V1);
+    let named_type = label(Some(&spec.labels), TYPE_LABEL).or(shared_type);
     Some(json!({
         "metric_id": Uuid::new_v5(&cluster.id, name.as_bytes()),
-        "infrastructure_id": infrastructure_id(&spec.id, Some(&spec.labels)),
+        "infrastructure_id": infrastructure::id_of(&spec.id, Some(&spec.labels)),
         "container_id": container_id.unwrap_or(spec.id.as_str()),
         "container_name": spec.name,
-        "type": type_name(spec.resource_type, Some(&spec.labels)),
+        "type": type_name(spec.resource_type, named_type),
         "timestamp": state.last_updated,
         "cpu": { "usage_percent": get("cpu_usage_percent"), "cores": number(get("cpu_cores")) },
         "memory": {
@@ -173,21 +229,22 @@ pub const fn health_name(status: HealthStatus) -> &'static str {
 fn action_and_status(
     event: &Event,
     change: Option<&ResourceChange>,
-) -> Option<(&'static str, &'static str)> {
+) -> Option<(LifecycleAction, &'static str)> {
     let status = status_name(event.status);
     match event.kind {
-        EventKind::Declared => Some(("created", status.unwrap_or("stopped"))),
-        EventKind::Removed => Some(("deleted", "deleted")),
+        EventKind::Declared => Some((LifecycleAction::Created, status.unwrap_or("stopped"))),
+        EventKind::Removed => Some((LifecycleAction::Deleted, "deleted")),
         EventKind::Changed => {
-            let change = change?;
-            let action = OPERATIONS.into_iter().find(|action| *action == change.kind)?;
+            let action =
+                LifecycleAction::parse(&change?.kind).filter(|action| action.is_operation())?;
             Some((action, status.unwrap_or("stopped")))
         }
         EventKind::Action => None,
         EventKind::StatusUpdated if status == event.previous.and_then(status_name) => None,
-        EventKind::StatusUpdated => {
-            status.map(|now| (if now == "running" { "started" } else { "stopped" }, now))
-        }
+        EventKind::StatusUpdated => match status? {
+            "running" => Some((LifecycleAction::Started, "running")),
+            other => Some((LifecycleAction::Stopped, other)),
+        },
     }
 }
 
@@ -200,8 +257,8 @@ const fn status_name(status: HealthStatus) -> Option<&'static str> {
     }
 }
 
-fn type_name(ours: ResourceType, labels: Option<&Labels>) -> String {
-    label(labels, "infrastructure_type").map_or_else(|| ours.as_str().to_lowercase(), str::to_owned)
+fn type_name(ours: ResourceType, named: Option<&str>) -> String {
+    named.map_or_else(|| ours.as_str().to_lowercase(), str::to_owned)
 }
 
 fn label<'a>(labels: Option<&'a Labels>, key: &str) -> Option<&'a str> {
@@ -209,7 +266,7 @@ fn label<'a>(labels: Option<&'a Labels>, key: &str) -> Option<&'a str> {
 }
 
 fn as_uuid(text: &str) -> Uuid {
-    text.parse().unwrap_or_else(|_| Uuid::new_v5(&NAMESPACE, text.as_bytes()))
+    text.parse().unwrap_or_else(|_| infrastructure::derive_uuid(text))
 }
 
 /// Consumers with integer fields reject `2.0`.
@@ -228,7 +285,9 @@ fn number(value: Option<f64>) -> Value {
 
 #[cfg(test)]
 mod tests {
-    use model::{Offset, ResourceSpec, WallTime, change::Runtime};
+    use model::{
+        Offset, ResourceId, ResourceSpec, WallTime, change::Runtime, lifecycle::ReceivedMessage,
+    };
 
     use super::*;
     use crate::testing;
@@ -238,7 +297,7 @@ mod tests {
     }
 
     #[test]
-    fn only_version_2_has_the_engine_id_as_container_id() {
+    fn only_version_2_has_the_engine_id_and_the_type_of_the_infrastructure() {
         let id = ResourceId::from_natural("container:local:web");
         let mut spec = ResourceSpec::fed(id, ResourceType::Container, "web", "");
         let runtime = Runtime { container_id: Some("f00d".to_owned()), ..Runtime::default() };
@@ -246,9 +305,12 @@ mod tests {
         let mut container = Resource::detached(spec.into());
         container.state.metrics.cpu_usage_percent = Some(1.0);
 
-        for (number, expected) in [(1, "container:local:web"), (2, "f00d")] {
-            let document = metrics(&container, &testing::cluster(1, 1), version(number)).unwrap();
-            assert_eq!(document["container_id"], expected);
+        for (number, id, name) in [(1, "container:local:web", "container"), (2, "f00d", "dind")] {
+            let document =
+                metrics(&container, Some("dind"), &testing::cluster(1, 1), version(number))
+                    .unwrap();
+            assert_eq!(document["container_id"], id);
+            assert_eq!(document["type"], name);
         }
     }
 
@@ -256,19 +318,55 @@ mod tests {
     fn only_version_2_has_documents_for_operations() {
         let cluster = testing::cluster(1, 1);
         let mut event = Event { kind: EventKind::Declared, ..testing::event(0, 1) };
-        assert_eq!(lifecycle(&event, &cluster, version(1)).unwrap()["action"], "created");
+        assert_eq!(
+            lifecycle(&event, &cluster, version(1)).unwrap().action,
+            LifecycleAction::Created
+        );
 
         event.kind = EventKind::Changed;
-        for operation in OPERATIONS {
+        for operation in LifecycleAction::ALL.into_iter().filter(|action| action.is_operation()) {
             event.change = Some(Box::new(ResourceChange {
-                kind: operation.to_owned(),
+                kind: operation.as_str().to_owned(),
                 title: String::new(),
                 by: String::new(),
                 at: WallTime(0),
                 previous: Offset(0),
             }));
             assert_eq!(lifecycle(&event, &cluster, version(1)), None);
-            assert_eq!(lifecycle(&event, &cluster, version(2)).unwrap()["action"], operation);
+            assert_eq!(lifecycle(&event, &cluster, version(2)).unwrap().action, operation);
+        }
+    }
+
+    #[test]
+    fn a_received_message_is_unchanged_and_is_known_to_be_in_its_topic() {
+        let message = LifecycleMessage {
+            event_id: "e".to_owned(),
+            status: "running".to_owned(),
+            ..LifecycleMessage::default()
+        };
+        let received = ReceivedMessage { topic: "a".to_owned(), message: message.clone() };
+        let mut event = Event { kind: EventKind::Changed, ..testing::event(0, 1) };
+        event.lifecycle = LifecycleOrigin::Received(Box::new(received));
+
+        let cluster = testing::cluster(1, 1);
+        assert_eq!(lifecycle(&event, &cluster, version(2)), Some(message));
+        assert_eq!(lifecycle(&event, &cluster, version(1)), None);
+        assert_eq!(["a", "b"].map(|topic| is_from_topic(&event, topic)), [true, false]);
+    }
+
+    #[test]
+    fn only_the_check_of_a_provisioned_resource_adds_to_the_messages_of_its_platform() {
+        let cluster = testing::cluster(1, 1);
+        for (kind, status, is_derived) in [
+            (EventKind::Declared, HealthStatus::Unknown, false),
+            (EventKind::StatusUpdated, HealthStatus::Maintenance, false),
+            (EventKind::Removed, HealthStatus::Healthy, false),
+            (EventKind::StatusUpdated, HealthStatus::Critical, true),
+        ] {
+            let mut event = Event { kind, status, ..testing::event(0, 1) };
+            event.lifecycle = LifecycleOrigin::Provisioned;
+            assert_eq!(lifecycle(&event, &cluster, version(2)).is_some(), is_derived, "{kind:?}");
+            assert!(lifecycle(&event, &cluster, version(1)).is_some(), "{kind:?}");
         }
     }
 }

@@ -6,6 +6,7 @@ mod deferred;
 mod smtp;
 
 use alerts::{BOOLEAN, Outcome};
+use endpoint::keys::OAUTH2;
 use lettre::{
     Message,
     address::Envelope,
@@ -59,6 +60,10 @@ pub(super) const KIND: Kind = Kind {
         Key::new("auth_password", SCALAR, "Password for SMTP authentication.")
             .global("smtp_auth_password"),
         file("auth_password_file").global("smtp_auth_password_file"),
+        Key {
+            about: "OAuth 2.0 client whose token replaces the password (XOAUTH2).",
+            ..OAUTH2.global("smtp_oauth2")
+        },
         Key::new("require_tls", BOOLEAN, "Require an encrypted SMTP connection.")
             .defaults_to("true")
             .global("smtp_require_tls"),
@@ -83,7 +88,7 @@ pub(super) const KIND: Kind = Kind {
             .defaults_to(r#"{{ template "email.default.html" . }}"#),
     ],
     validators: &[("to", check_to), ("from", check_from)],
-    dependencies: &[("auth_username", "auth_password")],
+    dependencies: &[("auth_username", "auth_password|oauth2"), ("oauth2", "auth_username")],
     html: |_| Some("html"),
     required: &[&["to"], &["from"], &["smarthost"]],
     send_resolved: false,

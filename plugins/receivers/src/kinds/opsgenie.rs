@@ -21,6 +21,7 @@ use crate::{
     call,
     check::expect,
     declared::{CONTENT, NON_BLANK, TEMPLATE, TREE, URL, file},
+    markup::disable_tags,
     message::{common, truncate},
     receipt::ServiceReceipt,
 };
@@ -244,8 +245,10 @@ async fn send_and_poll(
 
 /// The limits are those of the Alert API's "Create Alert".
 fn alert(rendered_message: &RenderedMessage) -> Value {
-    let description =
-        format!("{}{}", rendered_message.notices(true), rendered_message.text("description"));
+    let mut description = rendered_message.notices(true) + rendered_message.text("description");
+    if rendered_message.is_plain("description") {
+        description = disable_tags(&description);
+    }
     let mut body = json!({
         "alias": rendered_message.notification.key(),
         "message": truncate(rendered_message.text("message").trim(), 130),

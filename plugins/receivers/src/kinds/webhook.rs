@@ -68,15 +68,16 @@ async fn post(rendered_message: &RenderedMessage, default: impl FnOnce() -> Valu
     ServiceReceipt::from_status(&call(request).await?, NoReceipt::Webhook)
 }
 
-fn body(rendered_message: &RenderedMessage, listed: &[&(Fingerprint, Alert)]) -> Value {
+pub(super) fn max_alerts(message: &RenderedMessage) -> usize {
+    let max = message.value("max_alerts").as_u64().filter(|max| *max > 0);
+    max.map_or(usize::MAX, |max| max as usize)
+}
+
+pub(super) fn body(rendered_message: &RenderedMessage, listed: &[&(Fingerprint, Alert)]) -> Value {
     let notification = &rendered_message.notification;
-    let max = rendered_message
-        .value("max_alerts")
-        .as_u64()
-        .filter(|max| *max > 0)
-        .map_or(usize::MAX, |max| max as usize);
+    let max = max_alerts(rendered_message);
     let alerts = listed.iter().take(max).map(|one| alert_json(rendered_message, one));
-    json!({
+    let mut body = json!({
         "version": "4",
         "receiver": notification.receiver,
         "status": status(notification.is_open),
@@ -90,7 +91,11 @@ fn body(rendered_message: &RenderedMessage, listed: &[&(Fingerprint, Alert)]) ->
         "acknowledgeURL": rendered_message.acknowledge_url,
         "late": notification.is_late,
         "mayBeRepeat": notification.may_repeat,
-    })
+    });
+    if !notification.route_labels.is_empty() {
+        body["routeLabels"] = json!(notification.route_labels);
+    }
+    body
 }
 
 /// An alert in Alertmanager's JSON.

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use alerts::Outcome;
+use base64::{Engine, engine::general_purpose::STANDARD};
 use serde_json::{Value, json};
 use tokio::{
     io::{AsyncBufReadExt, AsyncWriteExt, BufReader},
@@ -11,7 +12,7 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use super::{BLANK_TEMPLATE, alert, notification, send};
+use super::{BLANK_TEMPLATE, alert, notification, oauth2::issuer, send};
 
 #[derive(Debug, Default)]
 struct Received {
@@ -168,4 +169,17 @@ async fn threading_can_be_turned_off_or_limited_to_a_day() {
         let references = text.lines().find(|line| line.starts_with("References:"));
         assert_eq!(references.map(|line| line.contains(".1970-01-01@")), expected, "{text}");
     }
+}
+
+#[tokio::test]
+async fn a_token_replaces_the_password() {
+    let config = json!({"to": "a@example.org", "auth_username": "u", "oauth2": issuer().await.0});
+    let ehlo = "250-relay\r\n250 AUTH LOGIN XOAUTH2";
+    let mut server = Server::start(config.clone(), ehlo, Duration::ZERO).await;
+    assert_eq!(server.send().await, Outcome::Sent);
+    let expected = format!("AUTH XOAUTH2 {}", STANDARD.encode("user=u\x01auth=Bearer t0\x01\x01"));
+    assert_eq!(server.next().await.auth, Some(expected));
+
+    let server = Server::start(config, "250-relay\r\n250 AUTH PLAIN", Duration::ZERO).await;
+    assert!(matches!(server.send().await, Outcome::Refused(reason) if reason.contains("XOAUTH2")));
 }

@@ -91,6 +91,16 @@ fn service(kind: &str, address: &str) -> Service {
             json!({"api_url": url, "project": "OPS", "issue_type": "Bug"}),
             (json!({"key": "OPS-1"}), Some("OPS-1")),
         ),
+        "webex" => (json!({"api_url": url, "room_id": "r"}), (json!({"id": "Y2lz"}), Some("Y2lz"))),
+        "rocketchat" => (
+            json!({"api_url": url, "token": "t", "token_id": "u", "channel": "#ops"}),
+            (json!({"success": true, "message": {"_id": "m1"}}), Some("m1")),
+        ),
+        "incidentio" => (json!({"url": url}), (json!({"status": "accepted"}), None)),
+        "victorops" => (
+            json!({"api_url": url, "api_key": "k", "routing_key": "ops"}),
+            (json!({"result": "success", "entity_id": "g1"}), Some("g1")),
+        ),
         _ => panic!("add the receipt of the kind {kind}"),
     };
     let accepts: &[&str] = match kind {

@@ -6,7 +6,10 @@ use std::{collections::VecDeque, future::pending, sync::Arc, time::Duration};
 
 use client::clock::now;
 use futures_util::future::{BoxFuture, FutureExt, ready};
-use kit::sink::{Batch, Connection, SinkCursor, SinkError, SinkPosition, SinkProgress};
+use kit::sink::{
+    Batch, Connection, SinkCursor, SinkError, SinkPosition, SinkProgress,
+    platform::InfrastructureTypes,
+};
 use model::{Offset, Revision, ShardId};
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at};
 use tracing::warn;
@@ -138,9 +141,12 @@ impl<'a> ShardConnection<'a> {
         resources.retain(|one| one.revision() > self.measured && one.state.last_updated >= oldest);
         self.measured = resources.iter().map(|one| one.revision()).max().unwrap_or(self.measured);
         let version = self.sink.settings.schema_version;
+        let mut types = InfrastructureTypes::new(&*self.sink.context.resources);
         resources
             .iter()
-            .filter_map(|one| documents::of_metrics(one, &self.sink.context.cluster, version))
+            .filter_map(|one| {
+                documents::of_metrics(one, types.of(one), &self.sink.context.cluster, version)
+            })
             .collect()
     }
 }

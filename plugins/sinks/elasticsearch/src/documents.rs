@@ -11,6 +11,7 @@ use model::{
     Offset, Resource, ResourceId, ResourceType, ShardId,
     event::{ClusterIdentity, Description, Event, EventKind},
     fault::{EndedFault, OpenFault},
+    infrastructure,
 };
 use serde_json::{Value, json};
 use uuid::Uuid;
@@ -64,9 +65,8 @@ pub(crate) fn of_batch(
             source["health"] = json!({"status": platform::health_name(event.status)});
             documents.push(document(Family::Health, &source));
         }
-        if let (Some(Value::Object(lifecycle)), Some(fields)) =
-            (platform::lifecycle(event, cluster, version), source.as_object_mut())
-        {
+        let message = platform::lifecycle(event, cluster, version);
+        if let (Value::Object(lifecycle), Some(fields)) = (json!(message), source.as_object_mut()) {
             fields.extend(lifecycle);
         }
         documents.push(document(Family::Events, &source));
@@ -76,11 +76,12 @@ pub(crate) fn of_batch(
 
 pub(crate) fn of_metrics(
     resource: &Resource,
+    infrastructure_type: Option<&str>,
     cluster: &ClusterIdentity,
     version: SchemaVersion,
 ) -> Option<Document> {
     let Resource { spec, state, .. } = resource;
-    let mut source = platform::metrics(resource, cluster, version)?;
+    let mut source = platform::metrics(resource, infrastructure_type, cluster, version)?;
     source["resource"] = describe(&spec.id, spec.resource_type, Some(&(&**spec).into()));
     source["values"] = state.metrics.iter().collect();
     Some(Document {
@@ -97,7 +98,7 @@ fn event_fields(event: &Event, id: Uuid, cluster: &ClusterIdentity) -> Value {
     let mut source = json!({
         "event_id": id,
         "event_type": event.kind.type_name(),
-        "infrastructure_id": platform::infrastructure_id(&event.resource_id, labels),
+        "infrastructure_id": infrastructure::id_of(&event.resource_id, labels),
         "timestamp": event.time,
         "health_status": event.status,
         "previous_health_status": event.previous,

@@ -63,11 +63,16 @@ impl<'a> KafkaConnection<'a> {
         let gap = batch.gap.map(|gap| gap.to_cloudevent(batch.shard, cluster));
         let events = gap.into_iter().chain(batch.events.iter().map(|e| e.to_cloudevent(cluster)));
         pending.events.extend(events.map(|event| message::from_event(&event, self.epoch)));
-        if self.sink.declared.lifecycle_topic.is_some() {
+        if let Some(topic) = &self.sink.declared.lifecycle_topic {
             let version = self.sink.declared.schema_version;
-            let documents =
-                batch.events.iter().filter_map(|e| platform::lifecycle(e, cluster, version));
-            pending.lifecycle.extend(documents.map(|one| message::from_document(&one, cluster)));
+            for event in batch.events.iter().filter(|event| !platform::is_from_topic(event, topic))
+            {
+                if let Some(lifecycle) = platform::lifecycle(event, cluster, version) {
+                    pending
+                        .lifecycle
+                        .push(message::from_document(&serde_json::json!(lifecycle), cluster));
+                }
+            }
         }
         pending.last = batch.last().unwrap_or(pending.last);
     }

@@ -6,7 +6,7 @@
 use std::collections::HashMap;
 
 use kafka::{Error, Message};
-use kit::sink::platform::{self, METRICS_INTERVAL};
+use kit::sink::platform::{self, InfrastructureTypes, METRICS_INTERVAL};
 use model::{ResourceId, ShardId, WallTime};
 use tokio::time::sleep;
 use tracing::warn;
@@ -33,12 +33,18 @@ pub(crate) async fn run(sink: KafkaSink, topic: String, shard: ShardId) {
 async fn send(sink: &KafkaSink, topic: &str, shard: ShardId, sent: &Sent) -> Result<Sent, Error> {
     let mut partition = sink.open_shared(topic, shard).await?;
     let (resources, cluster) = (sink.context.resources.of_shard(shard), &sink.context.cluster);
+    let mut types = InfrastructureTypes::new(&*sink.context.resources);
     for chunk in resources.chunks(CHUNK) {
         let messages: Vec<Message> = chunk
             .iter()
             .filter(|resource| sent.get(&resource.spec.id) != Some(&resource.state.last_updated))
             .filter_map(|resource| {
-                platform::metrics(resource, cluster, sink.declared.schema_version)
+                platform::metrics(
+                    resource,
+                    types.of(resource),
+                    cluster,
+                    sink.declared.schema_version,
+                )
             })
             .map(|document| message::from_document(&document, cluster))
             .collect();

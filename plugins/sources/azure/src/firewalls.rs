@@ -150,7 +150,10 @@ impl<'a> Rows<'a> {
         for id in
             [subnet, card].iter().filter_map(|owner| owner["networkSecurityGroup"]["id"].as_str())
         {
-            layers.push(interface.open_ports(&[group_rules(self.get(id)?, &interface)?])?);
+            let group = self.get(id)?;
+            layers.push(interface.open_ports_with_unknown_sources(|unknown| {
+                Ok(vec![group_rules(group, &interface, unknown)?])
+            })?);
         }
         match layers.pop() {
             Some(mut open) => {
@@ -170,7 +173,11 @@ impl<'a> Rows<'a> {
 }
 
 /// Returns the inbound TCP rules that apply to an interface, by priority. The default rules deny the internet.
-fn group_rules(group: &Value, interface: &Interface) -> Result<Vec<Rule>, CallError> {
+fn group_rules(
+    group: &Value,
+    interface: &Interface,
+    unknown: &[IpNet],
+) -> Result<Vec<Rule>, CallError> {
     let mut listed: Vec<&Value> = items(&group["properties"]["securityRules"]).iter().collect();
     listed.sort_by_key(|rule| rule["properties"]["priority"].as_u64());
     let mut rules = Vec::new();
@@ -193,6 +200,8 @@ fn group_rules(group: &Value, interface: &Interface) -> Result<Vec<Rule>, CallEr
             values(&properties["sourceAddressPrefix"], &properties["sourceAddressPrefixes"]);
         let sources = sources.flat_map(|source| match source.to_lowercase().as_str() {
             "*" | "any" | "internet" => everyone(),
+            // It has the public addresses of all of Azure's customers, or of those in one region.
+            tag if tag.starts_with("azurecloud") && is("access", "Allow") => unknown.to_vec(),
             // Other service tags stand for Azure's own networks.
             other => address_range(other).into_iter().collect(),
         });
@@ -316,6 +325,20 @@ mod tests {
         let mock = MockAzure::with(&rows, &[]).await;
         let scope = Scope::new("sub", "all", "resources");
         assert_verdicts(&mock.azure, &scope, ADMIN_PORT, &cases.map(|(.., verdict)| verdict)).await;
+    }
+
+    #[test]
+    fn a_port_that_is_open_to_all_customers_of_azure_is_unknown() {
+        for (tag, is_known) in [("AzureCloud.westeurope", false), ("AzureLoadBalancer", true)] {
+            let rule = json!({"properties": {"access": "Allow", "protocol": "*", "sourceAddressPrefix": tag,
+                "destinationAddressPrefix": "*", "destinationPortRange": "22"}});
+            let group = json!({"properties": {"securityRules": [rule]}});
+            let interface = Interface::default();
+            let open = interface.open_ports_with_unknown_sources(|unknown| {
+                Ok(vec![group_rules(&group, &interface, unknown)?])
+            });
+            assert_eq!(open.is_ok(), is_known, "{tag}");
+        }
     }
 
     #[tokio::test]

@@ -136,6 +136,28 @@ impl Interface {
         }
         Ok(open)
     }
+
+    /// Evaluates policies in which some sources have unknown addresses, such as a country. `policies` builds them with
+    /// the given ranges in place of those sources, except in rules that deny.
+    ///
+    /// # Errors
+    ///
+    /// As for [`Self::open_ports`], or a sensitive port is open only to such a source.
+    pub fn open_ports_with_unknown_sources(
+        &self,
+        policies: impl Fn(&[IpNet]) -> Result<Vec<Vec<Rule>>, CallError>,
+    ) -> Exposure {
+        let certain = self.open_ports(&policies(&[])?)?;
+        let possible = self.open_ports(&policies(&everyone())?)?;
+        let is_certain = |one: &OpenPort| certain.iter().any(|other| other.port == one.port);
+        if let Some(OpenPort { port, rule, .. }) = possible.iter().find(|one| !is_certain(one)) {
+            let text = format!(
+                "cannot tell who reaches port {port} through {rule}, because the addresses of a source are unknown"
+            );
+            return Err(CallError::new(ErrorClass::Permanent, text));
+        }
+        Ok(certain)
+    }
 }
 
 /// Returns true for a unicast range that is larger than IANA's allocations: a /8 of IPv4, or a /12 of IPv6.

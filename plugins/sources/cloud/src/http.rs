@@ -15,7 +15,7 @@ use model::Millis;
 use reqwest::{Client, Method, Request, RequestBuilder, Url, header::HeaderMap};
 use url::Host;
 
-use crate::{CallError, Clock, ErrorClass};
+use crate::{CallError, Clock, ErrorClass, responses::Recorder};
 
 /// Maximum response size in bytes: several times a full page of the largest resources.
 const MAX_RESPONSE_BYTES: usize = 64 << 20;
@@ -117,6 +117,7 @@ impl Http {
                 redactor.add(&value);
             }
         }
+        let recording = Recorder::current().map(|recorder| (recorder, request.url().clone()));
         let mut response = client.execute(request).await.map_err(failed)?;
         let (status, headers) =
             (response.status().as_u16(), std::mem::take(response.headers_mut()));
@@ -133,6 +134,9 @@ impl Http {
             })?;
         if status >= 400 {
             reply.body = redactor.redact(&String::from_utf8_lossy(&reply.body)).into_bytes();
+        }
+        if let Some((recorder, url)) = recording {
+            recorder.add(&url, status, &reply.body);
         }
         Ok(reply)
     }

@@ -24,6 +24,7 @@ mod networks;
 mod probe;
 mod provider;
 mod resource;
+mod responses;
 mod source;
 mod state;
 #[cfg(test)]

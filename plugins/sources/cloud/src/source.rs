@@ -183,6 +183,14 @@ impl Source for CloudSource {
         self.cloud.limits.is_dry_run.store(true, Ordering::Relaxed);
     }
 
+    fn record_responses(&self) {
+        self.cloud.limits.recorder.get_or_init(Arc::default);
+    }
+
+    fn recorded_responses(&self) -> Option<serde_json::Value> {
+        self.cloud.limits.recorder.get().map(|recorder| recorder.report())
+    }
+
     fn cost(&self, cost_query: &CostQuery) -> Option<CostReport> {
         Some(cost::handle_query(&self.cloud, cost_query))
     }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tokio::{sync::Mutex, time::Instant};
 
-use crate::{CallError, ErrorClass};
+use crate::{CallError, ErrorClass, responses};
 
 /// Minimum time between two fetches, because hundreds of calls may notice bad credentials at once.
 pub(crate) const MIN_REFETCH_INTERVAL: Duration = Duration::from_secs(2);
@@ -44,7 +44,7 @@ impl<T: Clone> TokenCache<T> {
         {
             return cached.value.clone();
         }
-        let fetched = fetch.await.map_err(|mut error| {
+        let fetched = responses::unrecorded(fetch).await.map_err(|mut error| {
             error.cause = ErrorClass::NoCredentials;
             error
         });

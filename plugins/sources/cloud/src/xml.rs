@@ -101,6 +101,7 @@ fn walk(
 /// If an element's path is not absolute, or its text is longer than the body.
 #[doc(hidden)]
 pub fn fuzz(body: &[u8]) {
+    crate::responses::fuzz(body);
     // Most inputs are malformed.
     let _ = walk(body, "ListResponse", |path, content| {
         assert!(path.starts_with(b"/"));

@@ -22,6 +22,8 @@ use crate::{
 
 /// The priority of a VPC firewall rule that sets none.
 const DEFAULT_PRIORITY: u64 = 1_000;
+/// The sources of a policy rule whose addresses are not in the response. A domain name has too few to matter.
+const UNKNOWN_SOURCES: [&str; 3] = ["srcRegionCodes", "srcAddressGroups", "srcThreatIntelligences"];
 
 /// The firewalls of a network in one region.
 struct Firewalls {
@@ -94,6 +96,14 @@ async fn read(
 
 impl Firewalls {
     fn exposure(&self, interface: &Interface) -> Exposure {
+        interface.open_ports_with_unknown_sources(|unknown| self.policies(interface, unknown))
+    }
+
+    fn policies(
+        &self,
+        interface: &Interface,
+        unknown: &[IpNet],
+    ) -> Result<Vec<Vec<Rule>>, CallError> {
         // The numbers are the order of evaluation. Hierarchical policies stay in the order of the response.
         let vpc_rank = if self.has_policies_first { 5 } else { 2 };
         let mut ranked = vec![(vpc_rank, vpc_rules(&self.effective["firewalls"], interface)?)];
@@ -105,10 +115,10 @@ impl Firewalls {
                 // The system policies of Google's services.
                 _ => 1,
             };
-            ranked.push((rank, policy_rules(policy, interface)?));
+            ranked.push((rank, policy_rules(policy, interface, unknown)?));
         }
         ranked.sort_by_key(|(rank, _)| *rank);
-        interface.open_ports(&ranked.into_iter().map(|(_, rules)| rules).collect::<Vec<_>>())
+        Ok(ranked.into_iter().map(|(_, rules)| rules).collect())
     }
 }
 
@@ -129,7 +139,11 @@ fn vpc_rules(firewalls: &Value, interface: &Interface) -> Result<Vec<Rule>, Call
     Ok(rules)
 }
 
-fn policy_rules(policy: &Value, interface: &Interface) -> Result<Vec<Rule>, CallError> {
+fn policy_rules(
+    policy: &Value,
+    interface: &Interface,
+    unknown: &[IpNet],
+) -> Result<Vec<Rule>, CallError> {
     let mut rules = Vec::new();
     for rule in applicable(&policy["rules"], interface) {
         let matcher = &rule["match"];
@@ -148,10 +162,16 @@ fn policy_rules(policy: &Value, interface: &Interface) -> Result<Vec<Rule>, Call
             "goto_next" => Action::Next,
             _ => Action::Unknown,
         };
+        let mut sources = ranges(&matcher["srcIpRanges"])?;
+        if rule["action"] != "deny"
+            && UNKNOWN_SOURCES.iter().any(|key| !items(&matcher[*key]).is_empty())
+        {
+            sources.extend_from_slice(unknown);
+        }
         rules.push(Rule {
             name: format!("rule {} of firewall policy {}", rule["priority"], text(&policy["name"])),
             action,
-            sources: ranges(&matcher["srcIpRanges"])?,
+            sources,
             ports: tcp_ports(&matcher["layer4Configs"], "ipProtocol")?,
         });
     }
@@ -248,6 +268,26 @@ mod tests {
         .await;
         let scope = Scope::new("shop", "all", "instances");
         assert_verdicts(&mock.google, &scope, ADMIN_PORT, &rows.map(|(.., verdict)| verdict)).await;
+    }
+
+    #[test]
+    fn a_port_that_is_open_only_to_a_country_or_an_address_group_is_unknown() {
+        for (action, port, open_ports) in [
+            ("allow", "3389", None),
+            ("allow", "22", Some(1)),
+            ("allow", "443", Some(1)),
+            ("deny", "22", Some(1)),
+        ] {
+            for key in UNKNOWN_SOURCES {
+                let rule = json!({"action": action,
+                    "match": {key: ["US"], "layer4Configs": [{"ipProtocol": "tcp", "ports": [port]}]}});
+                let effective = json!({"firewalls": [ssh_rule("allowed", 5, &[])],
+                    "firewallPolicys": [{"type": "HIERARCHY", "rules": [rule]}]});
+                let open = Firewalls { effective, has_policies_first: false }
+                    .exposure(&Interface::default());
+                assert_eq!(open.ok().map(|open| open.len()), open_ports, "{action} {key} {port}");
+            }
+        }
     }
 
     #[test]

@@ -1,5 +1,7 @@
 //! Subnets, Cloud NAT gateways and Cloud VPN tunnels.
 
+use std::collections::{BTreeMap, btree_map::Entry};
+
 use cloud::{
     CallError, Caller, CloudResource, Kind, Listing, State,
     json::{items, last_segment, number, required, tags, text},
@@ -45,9 +47,9 @@ pub(crate) async fn nats(google: &Google, caller: &Caller) -> Result<Listing, Ca
         if gateways.is_empty() || !google.settings.has_region(compute::location(router).1) {
             continue;
         }
-        let url = COMPUTE
-            .url(&compute::method(&caller.account, router, "routers", "getRouterStatus"), &[]);
-        let status = listing.record(google.session.call(caller, COMPUTE, (&url, KIND), None).await);
+        let region = compute::location(router).1;
+        let status =
+            listing.record(router_status(google, caller, region, text(&router["name"])).await);
         for gateway in gateways {
             let name = required(gateway, "name")?;
             let state =
@@ -56,6 +58,19 @@ pub(crate) async fn nats(google: &Google, caller: &Caller) -> Result<Listing, Ca
         }
     }
     Ok(listing)
+}
+
+async fn router_status(
+    google: &Google,
+    caller: &Caller,
+    region: &str,
+    name: &str,
+) -> Result<Value, CallError> {
+    let url = COMPUTE.url(
+        &[caller.account.as_str(), "regions", region, "routers", name, "getRouterStatus"],
+        &[],
+    );
+    google.session.call(caller, COMPUTE, (&url, KIND), None).await
 }
 
 fn nat_health(router_status: &Value, name: &str) -> State {
@@ -74,31 +89,79 @@ fn nat_health(router_status: &Value, name: &str) -> State {
 
 pub(crate) async fn vpns(google: &Google, caller: &Caller) -> Result<Listing, CallError> {
     let mut listing = Listing::default();
-    for tunnel in compute::aggregated(google, caller, &mut listing, ("vpnTunnels", "")).await? {
-        let status = text(&tunnel["status"]);
-        let problem = format!("tunnel status is {status}: {}", text(&tunnel["detailedStatus"]));
-        let state = match status {
-            "ESTABLISHED" | "PROVISIONING" | "ALLOCATING_RESOURCES" | "DEPROVISIONING" => {
-                State::healthy(status.to_lowercase())
-            }
-            "WAITING_FOR_FULL_CONFIG" | "STOPPED" => State::warning("connection", problem),
-            // A tunnel that is down returns to the first handshake with each retry.
-            "FIRST_HANDSHAKE"
-            | "NO_INCOMING_PACKETS"
-            | "NETWORK_ERROR"
-            | "AUTHORIZATION_ERROR"
-            | "NEGOTIATION_FAILURE"
-            | "PEER_IDENTITY_MISMATCH"
-            | "TS_NARROWING_NOT_ALLOWED"
-            | "REJECTED"
-            | "FAILED" => State::critical("connection", problem),
-            other => State::unrecognized("status", other),
+    let tunnels = compute::aggregated(google, caller, &mut listing, ("vpnTunnels", "")).await?;
+    listing.mark_resources_listed();
+    let mut routers: BTreeMap<&str, Result<Value, CallError>> = BTreeMap::new();
+    for tunnel in &tunnels {
+        let region = compute::location(tunnel).1;
+        // A tunnel without a router has static routes.
+        let router = text(&tunnel["router"]);
+        let state = if tunnel["status"] == "ESTABLISHED"
+            && !router.is_empty()
+            && google.settings.has_region(region)
+        {
+            let status = match routers.entry(router) {
+                Entry::Occupied(known) => known.into_mut(),
+                Entry::Vacant(new) => {
+                    let response =
+                        router_status(google, caller, region, last_segment(router)).await;
+                    new.insert(listing.record(response))
+                }
+            };
+            status
+                .as_ref()
+                .map(|status| bgp_health(status, text(&tunnel["name"])))
+                .map_err(CallError::clone)
+        } else {
+            Ok(tunnel_health(tunnel))
         };
-        let mut resource = compute::to_resource(Kind::Vpn, &caller.account, &tunnel, Ok(state))?;
+        let mut resource = compute::to_resource(Kind::Vpn, &caller.account, tunnel, state)?;
         resource.tags = Some(tags(&tunnel["labels"]));
         listing.resources.push(resource);
     }
     Ok(listing)
+}
+
+fn tunnel_health(tunnel: &Value) -> State {
+    let status = text(&tunnel["status"]);
+    let problem = format!("tunnel status is {status}: {}", text(&tunnel["detailedStatus"]));
+    match status {
+        "ESTABLISHED" | "PROVISIONING" | "ALLOCATING_RESOURCES" | "DEPROVISIONING" => {
+            State::healthy(status.to_lowercase())
+        }
+        "WAITING_FOR_FULL_CONFIG" | "STOPPED" => State::warning("connection", problem),
+        // A tunnel that is down returns to the first handshake with each retry.
+        "FIRST_HANDSHAKE"
+        | "NO_INCOMING_PACKETS"
+        | "NETWORK_ERROR"
+        | "AUTHORIZATION_ERROR"
+        | "NEGOTIATION_FAILURE"
+        | "PEER_IDENTITY_MISMATCH"
+        | "TS_NARROWING_NOT_ALLOWED"
+        | "REJECTED"
+        | "FAILED" => State::critical("connection", problem),
+        other => State::unrecognized("status", other),
+    }
+}
+
+/// Health of an established tunnel that gets its routes by BGP. It can have a session for each IP version.
+fn bgp_health(router_status: &Value, tunnel: &str) -> State {
+    let peers = items(&router_status["result"]["bgpPeerStatus"]).iter();
+    let sessions: Vec<&str> = peers
+        .filter(|peer| last_segment(text(&peer["linkedVpnTunnel"])) == tunnel)
+        .map(|peer| text(&peer["status"]))
+        .collect();
+    if let Some(other) = sessions.iter().find(|status| !matches!(**status, "UP" | "DOWN")) {
+        return State::unrecognized("BGP status", other);
+    }
+    match (sessions.contains(&"UP"), sessions.contains(&"DOWN")) {
+        (true, false) => State::healthy("established"),
+        (true, true) => State::warning("connection", "one of the tunnel's BGP sessions is down"),
+        (false, true) => {
+            State::critical("connection", "the tunnel is established, but BGP is down")
+        }
+        (false, false) => State::warning("connection", "the tunnel has no BGP session"),
+    }
 }
 
 /// Builds the resource for a named part of an object, or for the object itself if the name is empty.
@@ -123,7 +186,7 @@ fn part(
 #[cfg(test)]
 mod tests {
     use cloud::testing::assert_states;
-    use model::HealthStatus::{Critical, Healthy, Unknown};
+    use model::HealthStatus::{Critical, Healthy, Unknown, Warning};
     use serde_json::json;
 
     use crate::testing::{aggregated, listed};
@@ -140,6 +203,34 @@ mod tests {
         assert_eq!(resources[0].metrics.get("addresses_free"), Some(250.0));
         assert_eq!(resources[1].metrics.get("addresses_used_percent"), Some(75.0));
         assert_eq!(resources[1].id.as_str(), "subnet:shop:us-east1:gke:pods");
+    }
+
+    #[tokio::test]
+    async fn an_established_tunnel_with_a_router_needs_its_bgp_session() {
+        let tunnels = [("up", "r"), ("down", "r"), ("half", "r"), ("new", "r"), ("up", "hidden")]
+            .map(|(name, router)| {
+                json!({"name": name, "region": "regions/us-east1", "status": "ESTABLISHED",
+                "router": format!("regions/us-east1/routers/{router}")})
+            });
+        let peers = [("up", "UP"), ("down", "DOWN"), ("half", "UP"), ("half", "DOWN")].map(|(name, status)| {
+            json!({"linkedVpnTunnel": format!("regions/us-east1/vpnTunnels/{name}"), "status": status})
+        });
+        let status =
+            json!({"kind": "compute#routerStatusResponse", "result": {"bgpPeerStatus": peers}});
+        let responses = [
+            aggregated("vpnTunnels", &tunnels),
+            ("/us-east1/routers/r/getRouterStatus".to_owned(), status),
+        ];
+        assert_states(
+            &listed("vpns", &responses).await.resources,
+            [
+                (Healthy, ""),
+                (Critical, "BGP is down"),
+                (Warning, "one of"),
+                (Warning, "no BGP"),
+                (Unknown, ""),
+            ],
+        );
     }
 
     #[tokio::test]

@@ -4,6 +4,7 @@
 mod declared;
 mod listing;
 mod page;
+mod removal;
 mod source;
 #[cfg(test)]
 mod tests;

@@ -4,19 +4,17 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    sync::Arc,
     time::Duration,
 };
 
 use kit::{ProbeResult, conclude, source::ResourceLookup};
-use model::{Metrics, Outcome, ResourceId, outcome::sanitize};
+use model::{Metrics, Outcome, Resource, ResourceId, outcome::sanitize};
 
-use crate::page::{Item, Page, check_size};
-
-/// A list that lacks this many resources, as for cloud sources, and more than this share, may have lost a site or tenant.
-const MASS_REMOVAL_COUNT: usize = 5;
-const MASS_REMOVAL_PERCENT: usize = 10;
-/// Outlasts a weekend, so that someone sees the warning.
-const MASS_REMOVAL_DELAY: Duration = Duration::from_secs(3 * 86_400);
+use crate::{
+    page::{Item, Page, check_size},
+    removal::{self, Doubt},
+};
 
 #[derive(Default)]
 pub(crate) struct Listing {
@@ -24,8 +22,8 @@ pub(crate) struct Listing {
     pub(crate) resources: BTreeMap<ResourceId, ResourceLookup>,
     /// One message for each invalid item.
     pub(crate) invalid: Vec<String>,
-    /// The number of absent resources whose removal is delayed.
-    pub(crate) retained: usize,
+    /// The absent resources whose removal is delayed.
+    pub(crate) retained: BTreeMap<ResourceId, Doubt>,
     items: usize,
     /// The totals that the pages have reported.
     totals: BTreeSet<usize>,
@@ -100,19 +98,17 @@ impl Listing {
         stored
     }
 
-    /// Delays the removal of many resources at once, because a server silently omits what a token may no longer read.
-    /// A `max` below the number of stored resources confirms it.
-    pub(crate) fn delay_mass_removal(
+    /// Delays the doubtful removals from a complete list. `waited` returns the time for which a resource has been
+    /// absent. A `max` below the number of stored resources confirms them all.
+    pub(crate) fn delay_removals(
         &mut self,
-        stored: &BTreeSet<ResourceId>,
+        stored: &[Arc<Resource>],
         max: usize,
-        waited: Duration,
+        waited: impl Fn(&ResourceId) -> Duration,
     ) {
-        let absent = self.absent(stored.clone()).len();
-        let is_mass =
-            absent >= MASS_REMOVAL_COUNT && absent * 100 > stored.len() * MASS_REMOVAL_PERCENT;
-        if is_mass && stored.len() <= max && waited < MASS_REMOVAL_DELAY {
-            self.retained = absent;
+        if stored.len() <= max {
+            self.retained = removal::doubts(stored, &self.resources);
+            self.retained.retain(|id, _| waited(id) < removal::DELAY);
         }
     }
 
@@ -123,11 +119,11 @@ impl Listing {
         if let Some(reason) = self.incompleteness() {
             problems.push(format!("{reason}, so nothing is removed"));
         }
-        if self.retained > 0 {
+        if let Some((id, doubt)) = self.retained.first_key_value() {
             problems.push(format!(
-                "{} resources have left the list, and stay monitored for 3 days; check the token's permissions, or \
-                 remove them now by lowering `max_resources` below the source's number of resources",
-                self.retained
+                "{} resources have left the list, and stay monitored for 3 days ({id}: {doubt}); check the token's \
+                 permissions, or remove them now by lowering `max_resources` below the source's number of resources",
+                self.retained.len()
             ));
         }
         if let Some(first) = self.invalid.first() {

@@ -65,8 +65,8 @@ struct Round {
     is_complete: bool,
     absent: BTreeSet<ResourceId>,
     invalid: Vec<String>,
-    /// The start of the current delay of a mass removal.
-    delayed_since: Option<Instant>,
+    /// The time at which each resource left the list. Unlike `absent`, it outlasts failed and incomplete rounds.
+    absent_since: BTreeMap<ResourceId, Instant>,
 }
 
 impl Inventory {
@@ -90,12 +90,15 @@ impl Inventory {
         }
         *self.status.lock() = Some(listing.result());
         let is_complete = listing.incompleteness().is_none();
-        let delayed_since = match listing.retained {
-            0 if is_complete && absent.is_subset(&previous.absent) => None,
-            0 => previous.delayed_since,
-            _ => previous.delayed_since.or_else(|| Some(Instant::now())),
+        let absent_since = if is_complete {
+            let since = |id: &ResourceId| {
+                previous.absent_since.get(id).copied().unwrap_or_else(Instant::now)
+            };
+            absent.iter().map(|id| (id.clone(), since(id))).collect()
+        } else {
+            previous.absent_since.clone()
         };
-        Ok(Round { is_complete, absent, invalid: listing.invalid, delayed_since })
+        Ok(Round { is_complete, absent, invalid: listing.invalid, absent_since })
     }
 
     async fn list(&self) -> Result<Listing, ProbeError> {
@@ -144,10 +147,16 @@ impl Inventory {
         };
         let (_, mut stored) = store.load().await?;
         let absent = listing.absent(stored.clone());
-        let waited = previous.delayed_since.map_or(Duration::ZERO, |since| since.elapsed());
-        listing.delay_mass_removal(&stored, self.max_resources, waited);
+        if !absent.is_empty() {
+            let rows: Vec<_> = stored.iter().filter_map(|id| store.resource(id)).collect();
+            listing.delay_removals(&rows, self.max_resources, |id| {
+                previous.absent_since.get(id).map_or(Duration::ZERO, Instant::elapsed)
+            });
+        }
         let mut changes = BTreeMap::new();
-        for id in absent.intersection(&previous.absent).filter(|_| listing.retained == 0) {
+        for id in
+            absent.intersection(&previous.absent).filter(|id| !listing.retained.contains_key(*id))
+        {
             debug!(resource = %id, "removing a resource that has left the inventory");
             stored.remove(id);
             changes.insert(id.clone(), ResourceLookup::Gone);
@@ -181,7 +190,7 @@ impl Source for Inventory {
             loop {
                 previous = self.round(listener, &previous).await.unwrap_or_else(|error| {
                     *self.status.lock() = Some(conclude(Err(error), Metrics::default()));
-                    Round { delayed_since: previous.delayed_since, ..Round::default() }
+                    Round { absent_since: previous.absent_since.clone(), ..Round::default() }
                 });
                 if previous.is_complete {
                     backoff.reset();

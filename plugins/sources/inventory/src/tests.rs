@@ -1,11 +1,11 @@
 //! From a configuration and responses to resources. Requests are tested in `tests/tests/parallel/inventory.rs`.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use config::message_templates::Renderer;
 use kit::source::ResourceLookup;
 use model::{
-    Kinds, ResourceId, ResourceSpec,
+    Kinds, Resource, ResourceId, ResourceSpec,
     kind::{Kind, open},
 };
 use serde_json::{Value, json};
@@ -51,6 +51,10 @@ fn item(number: u32) -> Value {
 fn declared(item: &Value) -> ResourceSpec {
     let mut page = reader().read(json!([item]).to_string().as_bytes(), "").unwrap();
     page.items.remove(0).unwrap().spec.unwrap()
+}
+
+fn row(item: &Value) -> Resource {
+    Resource::detached(Arc::new(declared(item)))
 }
 
 #[test]
@@ -118,10 +122,33 @@ fn a_mass_removal_waits_for_three_days_or_a_lower_maximum() {
         (20, 15, 20, 3, 0),
     ] {
         let mut listing = listing(&(0..listed).map(item).collect::<Value>());
-        let stored: BTreeSet<_> = (0..stored).map(id).collect();
-        listing.delay_mass_removal(&stored, max, Duration::from_secs(days * 86_400));
-        assert_eq!(listing.retained, retained);
+        let stored: Vec<_> = (0..stored).map(|number| Arc::new(row(&item(number)))).collect();
+        listing.delay_removals(&stored, max, |_| Duration::from_secs(days * 86_400));
+        assert_eq!(listing.retained.len(), retained);
         assert_eq!(format!("{:?}", listing.result()).contains("Warning"), retained > 0);
+    }
+}
+
+#[test]
+fn the_removal_of_an_unhealthy_resource_or_of_the_last_with_a_label_waits() {
+    for (tags, is_down, expected) in [
+        (["a", "a", "a"], false, None),
+        (["a", "a", "a"], true, Some("it is unhealthy")),
+        (["a", "a", "b"], false, Some("none with tag=b is left")),
+        (["a", "b", "c"], false, None),
+    ] {
+        let mut items = [0, 1, 2].map(item);
+        for (item, tag) in items.iter_mut().zip(tags) {
+            item["tags"] = json!([tag]);
+        }
+        let mut rows = items.each_ref().map(row);
+        if is_down {
+            rows[2].state.health = rows[2].state.health.overlaid("down");
+        }
+        let mut listing = listing(&json!(items[..2]));
+        listing.delay_removals(&rows.map(Arc::new), 3, |_| Duration::ZERO);
+        let doubt = listing.retained.get(&id(2)).map(ToString::to_string);
+        assert_eq!(doubt.as_deref(), expected, "{tags:?}");
     }
 }
 

@@ -9,10 +9,15 @@ use std::{
 
 use config::message_templates::Renderer;
 use kit::source::{ReportedChange, ResourceLookup, max_resources};
-use model::{Kinds, Labels, ResourceId, ResourceSpec, decode::display_key};
+use model::{
+    Kinds, Labels, ResourceId, ResourceSpec,
+    decode::display_key,
+    infrastructure,
+    lifecycle::{LifecycleAction, ReceivedMessage},
+};
 use serde_json::{Map, Value};
 
-use crate::message::{Action, Message};
+use crate::message::Message;
 
 /// The maximum number of resources of one source.
 const MAX_RESOURCES: usize = 10_000;
@@ -36,8 +41,7 @@ impl Templates {
     }
 
     fn id(&self, message: &Message) -> ResourceId {
-        let (source, uuid) = (&self.source, message.infrastructure_id);
-        ResourceId::from_natural(&format!("infrastructure:{source}:{uuid}"))
+        infrastructure::root_id(&self.source, message.lifecycle.infrastructure_id)
     }
 
     fn render(&self, id: &ResourceId, message: &Message) -> Result<ResourceSpec, String> {
@@ -45,8 +49,9 @@ impl Templates {
         let shown = display_key(&name);
         let template =
             self.by_type.get(&name).ok_or_else(|| format!("its type `{shown}` has no template"))?;
-        let uuid = message.infrastructure_id.to_string();
-        let labels = [("infrastructure_id", uuid.into()), ("infrastructure_type", name.into())];
+        let uuid = message.lifecycle.infrastructure_id.to_string();
+        let labels =
+            [(infrastructure::ID_LABEL, uuid.into()), (infrastructure::TYPE_LABEL, name.into())];
         let labels: Labels = labels.into_iter().collect();
         let rounded = Cell::new(None);
         let rendered = self.renderer.render(template, (id, &labels), &|path| {
@@ -83,32 +88,39 @@ impl Changes {
     pub(crate) fn add(
         &mut self,
         bytes: &[u8],
+        topic: &str,
         position: &str,
         templates: &Templates,
         existing: &mut BTreeSet<ResourceId>,
     ) -> Result<(), String> {
-        let message = Message::parse(bytes)?;
+        let message = Message::parse(bytes, client::clock::now())?;
         let id = templates.id(&message);
         let resource_id = id.clone();
         let labels_before = self.declared_labels(&id);
-        match (message.action, existing.contains(&id)) {
-            (Action::Declare, false) if existing.len() >= templates.max_resources => {
+        match (message.lifecycle.action, existing.contains(&id)) {
+            (LifecycleAction::Created, false) if existing.len() >= templates.max_resources => {
                 return Err(format!(
                     "the source has at most {} resources",
                     templates.max_resources
                 ));
             }
-            (Action::Declare, _) => self.declare(templates.render(&id, &message)?, existing),
-            (Action::Pause, true) => drop(self.pauses.insert(id, true)),
-            (Action::Resume, true) => self.resume(id),
-            (Action::Remove, true) => self.remove(id, existing),
-            (Action::Pause | Action::Resume | Action::Remove, false) | (Action::None, _) => {}
+            (LifecycleAction::Created, _) => {
+                self.declare(templates.render(&id, &message)?, existing);
+            }
+            (LifecycleAction::Stopped, true) if message.lifecycle.is_planned_stop() => {
+                self.pauses.insert(id, true);
+            }
+            (LifecycleAction::Started, true) => self.resume(id),
+            (LifecycleAction::Deleted, true) => self.remove(id, existing),
+            // After a crash or an operation, the resource's check decides whether it is up.
+            _ => {}
         }
         self.reported.push(ReportedChange {
             key: message.key(position),
             labels: self.declared_labels(&resource_id).or(labels_before),
             resource_id,
-            change: message.change(client::clock::now()),
+            change: message.change(),
+            received: ReceivedMessage { topic: topic.to_owned(), message: message.lifecycle },
         });
         Ok(())
     }

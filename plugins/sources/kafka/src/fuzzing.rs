@@ -20,7 +20,7 @@ pub fn messages(bytes: &[u8], kinds: Kinds) {
     let templates = Templates::new(&source, Map::from_iter([("web".to_owned(), web)]), kinds);
     let (mut changes, mut existing) = (Changes::default(), BTreeSet::new());
     for line in bytes.split(|byte| *byte == b'\n') {
-        let _ = changes.add(line, "", &templates, &mut existing);
+        let _ = changes.add(line, "", "", &templates, &mut existing);
     }
     assert!(changes.resources.keys().eq(&existing));
     assert!(changes.pauses.iter().all(|(id, is_paused)| *is_paused && existing.contains(id)));

@@ -2,68 +2,49 @@
 
 use model::{
     Offset, WallTime,
-    change::{OPERATIONS, ResourceChange},
+    change::ResourceChange,
     decode::display_key,
+    lifecycle::{LifecycleAction, LifecycleMessage, LifecycleMetadata},
     outcome::sanitize,
 };
 use serde_json::Value;
-use uuid::Uuid;
 
 const MAX_MESSAGE_KIB: usize = 64;
 const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 /// From 2^53 on, a floating-point number does not retain every digit of an integer.
 const MIN_ROUNDED: f64 = 9_007_199_254_740_992.0;
 
-/// The effect of a message.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Action {
-    Declare,
-    Pause,
-    Resume,
-    Remove,
-    None,
-}
-
 /// A valid message.
 pub(crate) struct Message {
-    pub(crate) infrastructure_id: Uuid,
-    pub(crate) action: Action,
+    pub(crate) lifecycle: LifecycleMessage,
+    /// The time of the action. A `timestamp` that is invalid or in the future counts as the time of reading.
+    at: WallTime,
     fields: Value,
 }
 
 impl Message {
-    pub(crate) fn parse(bytes: &[u8]) -> Result<Self, String> {
+    pub(crate) fn parse(bytes: &[u8], now: WallTime) -> Result<Self, String> {
         if bytes.len() > MAX_MESSAGE_KIB << 10 {
             return Err(format!("it is larger than {MAX_MESSAGE_KIB} KiB"));
         }
         let fields = decode(bytes)?;
-        let id = fields.get("infrastructure_id").ok_or("it has no `infrastructure_id`")?;
-        let id = id.as_str().and_then(|text| text.parse().ok());
-        let infrastructure_id = id.ok_or("its `infrastructure_id` is not a UUID")?;
-        let action = match fields["action"].as_str().ok_or("it has no `action`")? {
-            "created" => Action::Declare,
-            "stopped" => Action::Pause,
-            "started" => Action::Resume,
-            "deleted" => Action::Remove,
-            operation if OPERATIONS.contains(&operation) => Action::None,
-            other => return Err(format!("its action `{}` is unknown", display_key(other))),
-        };
-        Ok(Self { infrastructure_id, action, fields })
+        let sent_at = fields["timestamp"].as_str().and_then(WallTime::parse_rfc3339);
+        let at = sent_at.map_or(now, |at| at.min(now));
+        Ok(Self { lifecycle: to_lifecycle(&fields, at)?, at, fields })
     }
 
-    /// Describes the message as a change. A `timestamp` that is invalid or in the future counts as `now`.
-    pub(crate) fn change(&self, now: WallTime) -> ResourceChange {
-        let kind = self.field("action").unwrap_or_default();
+    /// Describes the message as a change.
+    pub(crate) fn change(&self) -> ResourceChange {
+        let kind = self.lifecycle.action.as_str().to_owned();
         let mut title = kind.replace('_', " ");
         for (noun, path) in [("nodes", "metadata.node_count"), ("status", "status")] {
             title.extend(self.field(path).map(|value| format!(", {noun}: {value}")));
         }
-        let at = self.field("timestamp").and_then(|text| WallTime::parse_rfc3339(&text));
         ResourceChange {
             kind,
             title: sanitize(&title),
-            by: sanitize(&self.field("metadata.triggered_by").unwrap_or_default()),
-            at: at.map_or(now, |at| at.min(now)),
+            by: self.lifecycle.metadata.triggered_by.clone(),
+            at: self.at,
             previous: Offset(0),
         }
     }
@@ -80,22 +61,58 @@ impl Message {
 
     /// Returns a string, number or boolean as text, by a path such as `metadata.cluster_name`.
     pub(crate) fn field(&self, path: &str) -> Option<String> {
-        match self.get(path)? {
-            Value::String(text) => Some(text.clone()),
-            scalar @ (Value::Number(_) | Value::Bool(_)) => Some(scalar.to_string()),
-            Value::Null | Value::Array(_) | Value::Object(_) => None,
-        }
+        scalar(&self.fields, path)
     }
 
     /// Returns true if a field is a number that may have lost digits in parsing.
     pub(crate) fn is_rounded(&self, path: &str) -> bool {
-        let float = self.get(path).filter(|value| value.is_f64()).and_then(Value::as_f64);
+        let float = get(&self.fields, path).filter(|value| value.is_f64()).and_then(Value::as_f64);
         float.is_some_and(|number| number.abs() >= MIN_ROUNDED)
     }
+}
 
-    fn get(&self, path: &str) -> Option<&Value> {
-        path.split('.').try_fold(&self.fields, |value, key| value.get(key))
+/// Reads the platform's fields. Only the id and the action are required, and `17` is as good as `"17"`.
+fn to_lifecycle(fields: &Value, at: WallTime) -> Result<LifecycleMessage, String> {
+    let id = fields.get("infrastructure_id").ok_or("it has no `infrastructure_id`")?;
+    let id = id.as_str().and_then(|text| text.parse().ok());
+    let infrastructure_id = id.ok_or("its `infrastructure_id` is not a UUID")?;
+    let name = fields["action"].as_str().ok_or("it has no `action`")?;
+    let action = LifecycleAction::parse(name)
+        .ok_or_else(|| format!("its action `{}` is unknown", display_key(name)))?;
+    let text = |path: &str| sanitize(&scalar(fields, path).unwrap_or_default());
+    // RFC 3339 also allows a space and lower case, which an index's date field rejects.
+    let timestamp = text("timestamp");
+    let is_indexable =
+        WallTime::parse_rfc3339(&timestamp).is_some() && !timestamp.contains([' ', 't', 'z']);
+    Ok(LifecycleMessage {
+        event_id: text("event_id"),
+        infrastructure_id,
+        cluster_id: text("cluster_id"),
+        user_id: text("user_id"),
+        infrastructure_type: text("type"),
+        action,
+        status: text("status"),
+        previous_status: text("previous_status"),
+        timestamp: if is_indexable { timestamp } else { at.to_string() },
+        metadata: LifecycleMetadata {
+            cluster_name: text("metadata.cluster_name"),
+            node_count: text("metadata.node_count").parse().ok(),
+            version: text("metadata.version"),
+            triggered_by: text("metadata.triggered_by"),
+        },
+    })
+}
+
+fn scalar(fields: &Value, path: &str) -> Option<String> {
+    match get(fields, path)? {
+        Value::String(text) => Some(text.clone()),
+        other @ (Value::Number(_) | Value::Bool(_)) => Some(other.to_string()),
+        Value::Null | Value::Array(_) | Value::Object(_) => None,
     }
+}
+
+fn get<'a>(fields: &'a Value, path: &str) -> Option<&'a Value> {
+    path.split('.').try_fold(fields, |value, key| value.get(key))
 }
 
 /// Returns the JSON object of a message, without the framing that common serializers add.
@@ -125,10 +142,54 @@ fn decode(bytes: &[u8]) -> Result<Value, String> {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
+    const NOW: WallTime = WallTime(0);
     const BODY: &str = r#"{"infrastructure_id": "00000000-0000-4000-8000-000000000001", "action": "created",
         "ratio": 1.5, "largest": 18446744073709551615, "larger": 18446744073709551617}"#;
+
+    fn lifecycle(fields: &Value) -> LifecycleMessage {
+        Message::parse(fields.to_string().as_bytes(), NOW).unwrap().lifecycle
+    }
+
+    fn example() -> Value {
+        json!({
+            "event_id": "e", "infrastructure_id": "00000000-0000-4000-8000-000000000001", "cluster_id": "c",
+            "user_id": "ann", "type": "postgres_cluster", "action": "stopped", "status": "stopped",
+            "previous_status": "running", "timestamp": "2025-12-15T07:00:00Z",
+            "metadata": {"cluster_name": "mytest", "node_count": 3, "version": "17", "triggered_by": "user"},
+        })
+    }
+
+    #[test]
+    fn every_value_is_retained_and_converted_to_the_type_of_its_field() {
+        let mut sent = example();
+        assert_eq!(json!(lifecycle(&sent)), example());
+        sent["metadata"]["node_count"] = "3".into();
+        sent["metadata"]["version"] = 17.into();
+        assert_eq!(json!(lifecycle(&sent)), example());
+        sent["timestamp"] = "yesterday".into();
+        assert_eq!(lifecycle(&sent).timestamp, NOW.to_string());
+    }
+
+    #[test]
+    fn a_crash_or_a_failover_is_no_planned_stop() {
+        for (status, by, expected) in [
+            (json!("stopped"), "user", true),
+            (json!("stopped"), "system", true),
+            (Value::Null, "", true),
+            (json!("failed"), "user", false),
+            (json!("failed"), "system", false),
+            (json!("stopped"), "auto_failover", false),
+        ] {
+            let mut sent = example();
+            sent["status"] = status;
+            sent["metadata"]["triggered_by"] = by.into();
+            assert_eq!(lifecycle(&sent).is_planned_stop(), expected, "{sent}");
+        }
+    }
 
     #[test]
     fn the_framing_of_serializers_is_removed() {
@@ -138,8 +199,9 @@ mod tests {
             format!(r#"{{"schema": null, "payload": {BODY}}}"#),
             BODY.replace('}', r#", "schema": "v1", "payload": {}}"#),
         ] {
-            let action = Message::parse(framed.as_bytes()).map(|message| message.action);
-            assert_eq!(action, Ok(Action::Declare), "{framed}");
+            let action =
+                Message::parse(framed.as_bytes(), NOW).map(|message| message.lifecycle.action);
+            assert_eq!(action, Ok(LifecycleAction::Created), "{framed}");
         }
     }
 
@@ -153,14 +215,14 @@ mod tests {
             (BODY.replace("_id", "Id"), "has no `infrastructure_id`"),
             (BODY.replace("-4000", ""), "is not a UUID"),
         ] {
-            let reason = Message::parse(body.as_bytes()).err().unwrap();
+            let reason = Message::parse(body.as_bytes(), NOW).err().unwrap();
             assert!(reason.contains(expected), "{body}: {reason}");
         }
     }
 
     #[test]
     fn only_numbers_that_lose_digits_are_rounded() {
-        let message = Message::parse(BODY.as_bytes()).unwrap();
+        let message = Message::parse(BODY.as_bytes(), NOW).unwrap();
         let rounded = ["ratio", "largest", "larger"].map(|path| message.is_rounded(path));
         assert_eq!(rounded, [false, false, true]);
     }

@@ -3,11 +3,16 @@
 //! Invariant: a round's offsets are saved after its effects, and before the next round. A crash therefore repeats at
 //! most one round, which changes nothing that it had already done.
 
-use std::{collections::BTreeSet, error::Error, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    error::Error,
+    time::Duration,
+};
 
+use futures_util::future::try_join_all;
 use kafka::{ErrorKind, Fetched, ORIGIN_HEADER, Partition};
-use kit::source::{Listener, ReportedChange};
-use model::{ResourceId, change::OPERATIONS};
+use kit::source::{Listener, ReportedChange, ResourceLookup, SourceStore};
+use model::ResourceId;
 use serde_json::json;
 use tokio::{
     task::coop::consume_budget,
@@ -26,8 +31,10 @@ use crate::{
 const MAX_PARTITIONS: u32 = 256;
 /// The fetches of about 1 MiB from one partition in a round.
 const MAX_FETCHES: usize = 64;
-/// A round holds the change of each message in memory, about 500 bytes. Beyond this, each partition gets one fetch.
-const MAX_ROUND_MESSAGES: usize = 100_000;
+/// A round holds each message and its change in memory, about 1 KiB. Beyond this, each partition gets one fetch.
+const MAX_ROUND_MESSAGES: usize = 50_000;
+/// The number of resources whose messages are published at a time. Each message waits for a commit.
+const CONCURRENT_RESOURCES: usize = 64;
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 const METADATA_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -162,8 +169,9 @@ impl<'a> Session<'a> {
             let value = record.value.as_ref().filter(|_| record.header(ORIGIN_HEADER).is_none());
             let Some(value) = value else { continue };
             let position = self.checkpoint.position(index, record.offset);
+            let Consumer { topic, templates, .. } = self.consumer;
             if let Err(reason) =
-                self.changes.add(value, &position, &self.consumer.templates, &mut self.existing)
+                self.changes.add(value, topic, &position, templates, &mut self.existing)
             {
                 self.checkpoint.skip(1, (index, record.offset), &reason);
             }
@@ -172,15 +180,14 @@ impl<'a> Session<'a> {
     }
 
     async fn apply(&mut self) -> Result<()> {
-        let Changes { resources, pauses, mut reported, .. } = std::mem::take(&mut self.changes);
+        let Changes { resources, pauses, reported, .. } = std::mem::take(&mut self.changes);
         if let Some(store) = self.listener.store() {
             store.record(&reported).await?;
         }
-        // The other actions have the events of the declarations and pauses that they cause.
-        reported.retain(|one| OPERATIONS.contains(&one.change.kind.as_str()));
         // A resource that is about to be removed can have events only now, and a new one only afterwards.
-        let (early, late): (Vec<_>, Vec<_>) =
-            reported.into_iter().partition(|one| one.labels.is_none());
+        let (late, early): (Vec<_>, Vec<_>) = reported.into_iter().partition(|one| {
+            matches!(resources.get(&one.resource_id), Some(ResourceLookup::Checked(_)))
+        });
         self.publish(&early).await?;
         let ids: Vec<_> = resources.keys().cloned().collect();
         self.consumer.unwritten.lock().extend(resources);
@@ -198,8 +205,17 @@ impl<'a> Session<'a> {
 
     async fn publish(&self, changes: &[ReportedChange]) -> Result<()> {
         let Some(store) = self.listener.store() else { return Ok(()) };
+        let mut by_resource: BTreeMap<&ResourceId, Vec<&ReportedChange>> = BTreeMap::new();
         for change in changes {
-            store.publish(change).await?;
+            by_resource.entry(&change.resource_id).or_default().push(change);
+        }
+        let queues: Vec<_> = by_resource.into_values().collect();
+        for chunk in queues.chunks(CONCURRENT_RESOURCES) {
+            let mut running = Vec::new();
+            for queue in chunk {
+                running.push(publish_in_order(store, queue));
+            }
+            try_join_all(running).await?;
         }
         Ok(())
     }
@@ -214,4 +230,14 @@ impl<'a> Session<'a> {
             warn!(%source, %problem, "messages may have been lost");
         }
     }
+}
+
+async fn publish_in_order(
+    store: &dyn SourceStore,
+    changes: &[&ReportedChange],
+) -> std::result::Result<(), String> {
+    for change in changes {
+        store.publish(change).await?;
+    }
+    Ok(())
 }

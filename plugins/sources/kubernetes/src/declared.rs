@@ -164,7 +164,7 @@ sources:
         Key::new(
             "prometheus_operator",
             ValueType::Bool,
-            "Read ServiceMonitor, PodMonitor, Probe and PrometheusRule objects.",
+            "Read ServiceMonitor, PodMonitor, Probe, ScrapeConfig and PrometheusRule objects.",
         )
         .or(Absent::Implied("false")),
         Key::new("server", ValueType::Url, "URL of the API server, instead of `kubeconfig_file`."),

@@ -348,7 +348,7 @@ impl Any {
                 through: self.number(),
                 before: self.wall(),
             },
-            46 => {
+            46 | 53 => {
                 let change = model::change::ResourceChange {
                     kind: self.text(),
                     title: self.text(),
@@ -356,7 +356,10 @@ impl Any {
                     at: self.wall(),
                     previous: model::Offset(self.number()),
                 };
-                Command::ReportChange(self.id(), Box::new(change))
+                match kind {
+                    46 => Command::ReportChange(self.id(), Box::new(change)),
+                    _ => Command::ReportMessage(self.id(), Box::new(change), Box::default()),
+                }
             }
             47 => {
                 let subject = Some(self.text());

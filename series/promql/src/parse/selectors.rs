@@ -231,7 +231,7 @@ fn is_duration(expr: &Expr) -> bool {
             binary.op.is_arithmetic() && is_duration(&binary.lhs) && is_duration(&binary.rhs)
         }
         Expr::Call(call) => {
-            matches!(call.name, "step" | "range" | "min_of" | "max_of")
+            super::signatures::OF_DURATIONS.contains(&call.name)
                 && call.args.iter().all(is_duration)
         }
         _ => false,

@@ -50,13 +50,16 @@ const SIGNATURES: &[(&str, ValueType, &str)] = &[
     ("", Scalar, "end pi range start step time"),
 ];
 
+/// The functions of durations. In Prometheus they are keywords, so their case does not matter.
+pub(super) const OF_DURATIONS: [&str; 4] = ["step", "range", "min_of", "max_of"];
+
 /// Returns the name, argument types and result type of a function.
 pub(super) fn find(name: &str) -> Result<(&'static str, &'static str, ValueType), String> {
     let mut all = SIGNATURES.iter().flat_map(|(types, returns, names)| {
         names.split(' ').map(|known| (known, *types, *returns))
     });
     match all.find(|(known, ..)| known.eq_ignore_ascii_case(name)) {
-        Some(found) if found.0 == name => Ok(found),
+        Some(found) if found.0 == name || OF_DURATIONS.contains(&found.0) => Ok(found),
         Some((known, ..)) => Err(format!("unknown function {name:?}; did you mean {known}?")),
         None => Err(match name {
             "holt_winters" => {

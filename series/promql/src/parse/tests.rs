@@ -63,6 +63,13 @@ fn keywords_are_also_metric_and_label_names() {
 }
 
 #[test]
+fn the_functions_of_durations_are_keywords_in_any_case() {
+    let query = "rate(a[MAX_OF(Step(), 1m):Min_Of(RANGE(), 5s)] @ END() offset STEP())";
+    let tree = |text: &str| format!("{:?}", Query::parse(text).unwrap().root);
+    assert_eq!(tree(query), tree(&query.to_lowercase()));
+}
+
+#[test]
 fn strings_decode_escapes_except_between_backticks() {
     for (written, expected) in [
         (r"`C:\temp\`", r"C:\temp\"),

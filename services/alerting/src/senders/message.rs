@@ -8,7 +8,7 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use alerts::{Channel, Notification, Outcome, Purpose, digest};
 use history::{Alertmanagers, History};
 use model::WallTime;
-use receivers::{Delivery, RenderedMessage};
+use receivers::{Delivery, Http, RenderedMessage};
 use reqwest::{Method, RequestBuilder, Url};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -111,7 +111,8 @@ impl Message {
                 return rendering.await.map_err(|error| error.to_string())?;
             }
             Content::External(body) => {
-                block_in_place(|| external_request(&settings, &destination))?.json(&body)
+                let (http, request) = block_in_place(|| external_request(&settings, &destination))?;
+                http.with_token(request).await?.json(&body)
             }
             Content::Discovered { group, body, url } => {
                 let mut groups = settings.discovered_alertmanagers.iter();
@@ -183,7 +184,10 @@ fn destination_of(server: &ExternalServer) -> String {
     digest(&format!("{} {}", server.name, server.url.as_deref().unwrap_or("file")))
 }
 
-fn external_request(settings: &Settings, destination: &str) -> Result<RequestBuilder, String> {
+fn external_request<'a>(
+    settings: &'a Settings,
+    destination: &str,
+) -> Result<(&'a Http, RequestBuilder), String> {
     let heartbeat = settings.heartbeat.iter().map(|(server, _)| (server, None));
     let alertmanagers = settings.alertmanagers.iter().map(|server| (server, Some("api/v2/alerts")));
     let found =
@@ -193,7 +197,7 @@ fn external_request(settings: &Settings, destination: &str) -> Result<RequestBui
     if let Some(path) = path {
         url = format!("{}/{path}", url.trim_end_matches('/'));
     }
-    server.http.request(Method::POST, &url)
+    Ok((&server.http, server.http.request(Method::POST, &url)?))
 }
 
 /// Waits until this node discovers the server. The caller limits the time.

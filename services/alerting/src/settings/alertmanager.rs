@@ -197,6 +197,11 @@ impl Reader<'_> {
             displayed[key] = root.raw(key).cloned().unwrap_or_default();
         }
         let mut routing = Routing::decode(root, &targets);
+        for (name, source) in routing.label_templates() {
+            if let Err(reason) = library.compile(source, false) {
+                root.problem("route", format!("the label `{name}`: {reason}"));
+            }
+        }
         for (name, scope) in &found.scopes {
             routing.set_scope(name, scope);
         }

@@ -68,7 +68,7 @@ const OWN_KEYS: &[Key] = &[
     Key::new(
         "external_labels",
         LABELS,
-        "Labels added to the alerts of rules and to all alerts sent to `alertmanagers`.",
+        "Labels added to the alerts of rules, to all alerts sent to `alertmanagers`, and to `/federate`.",
     ),
     Key::new("monitoring_labels", LABELS, "Labels of alerts about Bellwether itself.")
         .defaults_to(r#"{"team": "monitoring"}"#),
@@ -125,11 +125,9 @@ pub(crate) static INLINE_KEYS: LazyLock<Vec<Key>> = LazyLock::new(|| {
 
 /// The keys of the file that `alerts.alertmanager_config_file` names.
 pub static ALERTMANAGER_KEYS: LazyLock<Vec<Key>> = LazyLock::new(|| {
-    let tracing = Key::new(
-        "tracing",
-        ValueType::Any,
-        "Accepted for compatibility with Alertmanager, and ignored.",
-    )
-    .secret();
-    [&INLINE_KEYS[..], &[TEMPLATES, tracing]].concat()
+    let ignored = ["tracing", "event_recorder"].map(|name| {
+        Key::new(name, ValueType::Any, "Accepted for compatibility with Alertmanager, and ignored.")
+            .secret()
+    });
+    [&INLINE_KEYS[..], &[TEMPLATES], &ignored].concat()
 });

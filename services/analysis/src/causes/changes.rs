@@ -143,7 +143,11 @@ impl<'a> Changes<'a> {
             EventKind::Action => None,
             EventKind::StatusUpdated => {
                 let (from, to) = (event.previous?, event.status);
-                let is_first_result = to == HealthStatus::Healthy && event.sequence.0 <= 2;
+                // The declaration comes first, and then the message that caused it, if there is one.
+                let is_provisioned =
+                    event.lifecycle == model::lifecycle::LifecycleOrigin::Provisioned;
+                let first = if is_provisioned { 3 } else { 2 };
+                let is_first_result = to == HealthStatus::Healthy && event.sequence.0 <= first;
                 let is_planned =
                     to == HealthStatus::Maintenance || from == HealthStatus::Maintenance;
                 let kind = if is_planned { ChangeKind::Maintenance } else { ChangeKind::Health };

@@ -39,6 +39,7 @@ pub(super) fn recommend(scan: &Scan<'_>, observed: &Observed) -> Option<Recommen
         changes: quantities.collect(),
         command: patch.as_ref().map(|patch| observed.workload.patch_command(patch)),
         patch,
+        freed: None,
     })
 }
 

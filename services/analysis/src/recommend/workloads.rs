@@ -2,7 +2,7 @@
 //!
 //! Invariant: usage and OOM kills come from all pods of the last 8 days, and settings from the newest pod.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 
 use analysis::{
     DAY,
@@ -44,6 +44,8 @@ pub(super) struct Observed {
     /// The containers of the newest pod.
     pub(super) containers: BTreeMap<String, Container>,
     pub(super) pods: usize,
+    /// The keys of the pods that still exist.
+    pub(super) current_pods: HashSet<u64>,
     pub(super) newest: Pod,
     /// False if pods were left out, whose peaks and OOM kills are therefore unknown.
     pub(super) is_complete: bool,
@@ -127,6 +129,9 @@ impl Index {
         let pod = Pod { exists, first_seen, last_seen, key: pod_key(labels) };
         let observed = &mut self.all[position];
         (observed.pods, observed.newest) = (observed.pods + 1, observed.newest.max(pod));
+        if exists && observed.is_complete {
+            observed.current_pods.insert(pod.key);
+        }
         self.link(pod.key, position)
     }
 
@@ -211,7 +216,14 @@ impl Index {
             self.by_workload.insert(workload.clone(), self.all.len());
             let (workload, containers, newest) =
                 (workload.clone(), BTreeMap::new(), Pod::default());
-            self.all.push(Observed { workload, containers, pods: 0, newest, is_complete: true });
+            self.all.push(Observed {
+                workload,
+                containers,
+                pods: 0,
+                current_pods: HashSet::new(),
+                newest,
+                is_complete: true,
+            });
         }
         self.by_workload.get(&workload).copied()
     }

@@ -94,6 +94,20 @@ fn a_stored_dashboard_that_this_version_cannot_read_is_listed_and_breaks_nothing
 }
 
 #[test]
+fn the_charts_of_files_and_of_the_api_are_listed_with_their_scope() {
+    let panel =
+        |kind: &str, expr: &str| json!({"title": "A", "kind": kind, "queries": [{"expr": expr}]});
+    let panels = [panel("line", "declared"), panel("stat", "instant")];
+    let files = json!({"dashboards": [{"name": "a", "title": "A", "panels": panels}]});
+    let saved = json!({"title": "B", "scope": "team=shop", "panels": [panel("line", "saved")]});
+    let objects = vec![object(kind::DASHBOARDS, "b", saved)];
+    let active = Active::new(&BUILD, None, Layers { files, objects, ..Layers::default() });
+    let shop: Scope = "team=shop".parse().unwrap();
+    let expected = [("declared".to_owned(), Scope::ALL), ("saved".to_owned(), shop)];
+    assert_eq!(active.chart_queries(), expected);
+}
+
+#[test]
 fn a_job_that_shares_its_credentials_with_the_cache_can_be_restricted() {
     let oauth2 =
         json!({"client_id": "a", "client_secret": "b", "token_url": "https://id.example/"});

@@ -4,7 +4,7 @@
 
 use alerts::Person;
 use model::{check::additions::has_path, fault::FAULT_RULES};
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 use crate::{Configuration, Error};
 
@@ -31,6 +31,20 @@ const INTEGRATION_KEYS: [&str; 5] = [
     "rest_token_file",
     "rest_token_secret",
     "send_acknowledged",
+];
+/// The kinds of integration that are additions.
+const INTEGRATION_KINDS: [&str; 4] =
+    ["incidentio_configs", "rocketchat_configs", "victorops_configs", "webex_configs"];
+/// The additions to an integration, `global` or an external server, in the form of [`has_path`].
+const CLIENT_PATHS: [&str; 8] = [
+    "oauth2|smtp_oauth2",
+    "http_config.oauth2|proxy_connect_header",
+    "http_config.tls_config.server_name|min_version|max_version",
+    "tls_config.server_name|min_version|max_version",
+    "smtp_tls_config.server_name|min_version|max_version",
+    "auth_secret|auth_secret_file|smtp_auth_secret|smtp_auth_secret_file|update_message|post_updates_to_thread",
+    "rocketchat_token|rocketchat_token_file|rocketchat_token_secret|rocketchat_token_id|rocketchat_token_id_file|rocketchat_token_id_secret",
+    "victorops_api_key_file|victorops_api_key_secret|wechat_api_corp_id|wechat_api_secret|wechat_api_secret_file|hipchat_api_url|hipchat_auth_token|hipchat_url",
 ];
 /// The number of rules in a kind that version 0.4.0 accepts.
 const LEGACY_MAX_RULES: usize = 14;
@@ -65,10 +79,13 @@ fn first_addition(settings: &Value) -> Option<String> {
     if !items(&settings["maintenance"]).is_empty() {
         return Some("`maintenance`".to_owned());
     }
-    if let Some(addition) =
-        items(&settings["alerts"]["receivers"]).iter().find_map(addition_to_receiver)
-    {
+    let files = settings["included"]["alerts"].as_object().into_iter().flat_map(Map::values);
+    if let Some(addition) = files.chain([&settings["alerts"]]).find_map(addition_to_notifications) {
         return Some(addition);
+    }
+    let jobs = items(&settings["history"]["scrape_configs"]);
+    if jobs.iter().any(|job| !job["consul_sd_configs"].is_null()) {
+        return Some("`consul_sd_configs`".to_owned());
     }
     if let Some(addition) = addition_to_on_call(&settings["alerts"]) {
         return Some(addition);
@@ -76,6 +93,32 @@ fn first_addition(settings: &Value) -> Option<String> {
     items(&settings["profiles"]).iter().find_map(|entry| {
         let name = entry["name"].as_str().unwrap_or_default();
         Some(format!("{} in the profile {name:.60}", addition_to_profile(entry)?))
+    })
+}
+
+/// Takes the section `alerts`, or a file in Alertmanager's format.
+fn addition_to_notifications(alerts: &Value) -> Option<String> {
+    if has_labels(&alerts["route"]) {
+        return Some("`labels` in a route".to_owned());
+    }
+    if !alerts["event_recorder"].is_null() {
+        return Some("`event_recorder`".to_owned());
+    }
+    let of_client = ["global", "heartbeat", "alertmanagers"].into_iter().find_map(|section| {
+        Some(format!("`{}` in `{section}`", addition_to_client(&alerts[section])?))
+    });
+    of_client.or_else(|| items(&alerts["receivers"]).iter().find_map(addition_to_receiver))
+}
+
+fn has_labels(route: &Value) -> bool {
+    !route["labels"].is_null() || items(&route["routes"]).iter().any(has_labels)
+}
+
+/// Returns the first key of [`CLIENT_PATHS`] that the settings have.
+fn addition_to_client(settings: &Value) -> Option<&'static str> {
+    CLIENT_PATHS.into_iter().find_map(|path| {
+        let (parents, names) = path.split_at(path.rfind('.').map_or(0, |at| at + 1));
+        names.split('|').find(|name| has_path(settings, &format!("{parents}{name}")))
     })
 }
 
@@ -100,9 +143,11 @@ fn addition_to_on_call(alerts: &Value) -> Option<String> {
 fn addition_to_receiver(receiver: &Value) -> Option<String> {
     let lists = receiver.as_object()?.values();
     let of_integration = lists.flat_map(items).find_map(|integration| {
-        INTEGRATION_KEYS.into_iter().find(|key| !integration[*key].is_null())
+        let own = INTEGRATION_KEYS.into_iter().find(|key| !integration[*key].is_null());
+        own.or_else(|| addition_to_client(integration))
     });
-    let key = if receiver["contacts"].is_null() { of_integration? } else { "contacts" };
+    let mut own = INTEGRATION_KINDS.into_iter().chain(["contacts"]);
+    let key = own.find(|key| !receiver[*key].is_null()).or(of_integration)?;
     Some(format!("`{key}` in the receiver {:.60}", receiver["name"].as_str().unwrap_or_default()))
 }
 
@@ -141,6 +186,24 @@ mod tests {
         assert_eq!(first(json!({"routing_key": "k"})), None);
         let expected = "`rest_token` in the receiver ops";
         assert_eq!(first(json!({"rest_token": "t"})).as_deref(), Some(expected));
+    }
+
+    #[test]
+    fn oauth2_new_kinds_and_route_labels_are_additions_in_included_files_too() {
+        let hook = json!({"name": "a", "webhook_configs": [{"http_config": {"oauth2": {}}}]});
+        for (alerts, expected) in [
+            (json!({"receivers": [hook]}), "`oauth2` in the receiver a"),
+            (
+                json!({"receivers": [{"name": "a", "webex_configs": []}]}),
+                "`webex_configs` in the receiver a",
+            ),
+            (json!({"global": {"smtp_oauth2": {}}}), "`smtp_oauth2` in `global`"),
+            (json!({"route": {"routes": [{"labels": {}}]}}), "`labels` in a route"),
+        ] {
+            let included = json!({"included": {"alerts": {"/am.yml": alerts}}});
+            assert_eq!(first_addition(&included).as_deref(), Some(expected));
+            assert_eq!(first_addition(&json!({"alerts": alerts})).as_deref(), Some(expected));
+        }
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! The stored form of a dashboard. The history service also reads its queries, to keep them in the cache.
+//! The stored form of a dashboard.
 
 use api_types::dashboards::Dashboard;
 use model::decode::{Fields, Problem, Problems};

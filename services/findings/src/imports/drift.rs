@@ -39,6 +39,8 @@ const CONTROLLER_TAGS: [&str; 10] = [
     "aks-managed-",
     "goog-gke-",
 ];
+/// Prefixes of the backend services that GKE creates for Services, Ingresses and Gateways.
+const GKE_BALANCERS: [&str; 5] = ["k8s1-", "k8s2-", "k8s-be-", "gkegw1-", "gkemcg1-"];
 /// The default `refresh` of a cloud source.
 const REFRESH: Millis = Millis::from_secs(30);
 
@@ -286,7 +288,23 @@ impl<'a> Coverage<'a> {
 }
 
 fn has_controller(row: &Resource) -> bool {
-    row.spec.labels.iter().any(|(key, _)| CONTROLLER_TAGS.iter().any(|tag| key.starts_with(tag)))
+    let labels = &row.spec.labels;
+    labels.iter().any(|(key, _)| CONTROLLER_TAGS.iter().any(|tag| key.starts_with(tag)))
+        || label(labels, "cloud") == "google" && is_named_by_gke(kind(row.id()), &row.spec.name)
+}
+
+/// Google Cloud's groups and backend services cannot have labels, so only their names show who created them.
+fn is_named_by_gke(kind: &str, name: &str) -> bool {
+    match kind {
+        // `gk3` is Autopilot.
+        "group" => (name.starts_with("gke-") || name.starts_with("gk3-")) && name.ends_with("-grp"),
+        "balancer" => {
+            // An internal load balancer is named `a`, followed by the start of its Service's UID.
+            let is_uid = name.len() == 32 && name.bytes().all(|byte| byte.is_ascii_hexdigit());
+            is_uid || GKE_BALANCERS.iter().any(|prefix| name.starts_with(prefix))
+        }
+        _ => false,
+    }
 }
 
 fn kind(id: &ResourceId) -> &str {

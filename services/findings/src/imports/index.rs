@@ -1,8 +1,9 @@
 //! The decoded imports, and the join of their vulnerability reports to the images that run.
 //!
-//! Invariant: names are compared only where digests cannot be, because a tag can move to another build.
+//! Invariant: names are compared only where digests cannot be, because a tag can move to another build. A rule
+//! passes only on a report that is stated to cover it.
 
-use std::{collections::HashMap, sync::Arc};
+use std::{array, cmp::Reverse, collections::HashMap, sync::Arc};
 
 use kit::findings::{
     Assessment, Verdict,
@@ -25,6 +26,11 @@ pub struct Imports {
     reports: HashMap<String, Vec<Arc<Import>>>,
     /// The scopes that have any report, in which every image needs one.
     scopes: Vec<Selector>,
+}
+
+struct Report<'a> {
+    import: &'a Import,
+    image: &'a Image,
 }
 
 /// Podman omits the algorithm.
@@ -61,11 +67,9 @@ impl Imports {
         digest: Option<&str>,
         now: WallTime,
     ) -> Option<[Verdict; 2]> {
-        let not_assessed =
-            |reason: String| Some(RULES.map(|_| Verdict::NotAssessed(reason.clone())));
         self.scopes.iter().find(|scope| scope.contains(&row.spec))?;
         let name = ImageName::of(reference);
-        let by_digest = |digest: &str| self.latest(&digest_key(digest), row, |_| true);
+        let by_digest = |digest: &str| self.latest_build(&digest_key(digest), row, |_| true);
         let exact = digest.and_then(by_digest).or_else(|| name.digest.and_then(by_digest));
         // Docker names the image id, which every report has. Kubernetes names a digest that exists only after a push.
         let may_be_same_build = |image: &Image| {
@@ -73,39 +77,39 @@ impl Imports {
             row.spec.resource_type != ResourceType::Container
                 && !(is_pushed && digest.or(name.digest).is_some())
         };
-        let Some(import) = exact.or_else(|| self.latest(&name_key(name), row, may_be_same_build))
+        let is_exact = exact.is_some();
+        let Some(reports) =
+            exact.or_else(|| self.latest_build(&name_key(name), row, may_be_same_build))
         else {
-            return not_assessed(format!(
-                "no report has been imported for this build of {reference}"
-            ));
+            let reason = format!("no report has been imported for this build of {reference}");
+            return Some(RULES.map(|_| Verdict::NotAssessed(reason.clone())));
         };
-        if let Some(reason) = import.expired(now) {
-            return not_assessed(reason);
-        }
-        let image = import.content.image()?;
-        Some(image.scan.verdicts(reference).map(|verdict| match verdict {
-            Verdict::Pass if image.lacks_advisories => {
-                Verdict::NotAssessed(format!("Trivy has no current advisories for the OS of {reference}"))
-            }
-            Verdict::Pass if exact.is_none() && name.tag == "latest" => Verdict::NotAssessed(format!(
+        let verdicts: [Verdict; 2] = array::from_fn(|rule| assess(&reports, rule, reference, now));
+        Some(verdicts.map(|verdict| match verdict {
+            Verdict::Pass if !is_exact && name.tag == "latest" => Verdict::NotAssessed(format!(
                 "the report for {reference} may be of another build; scan the image after it is pushed"
             )),
             other => other,
         }))
     }
 
-    fn latest(
+    /// Returns the reports of the build that was scanned last, newest first.
+    fn latest_build(
         &self,
         key: &str,
         row: &Resource,
         accepts: impl Fn(&Image) -> bool,
-    ) -> Option<&Arc<Import>> {
-        let reports = self.reports.get(key)?.iter().filter(|import| {
-            import.scope.contains(&row.spec) && import.content.image().is_some_and(&accepts)
-        });
-        reports.max_by_key(|import| {
-            (import.content.image().map(|image| image.scanned_at), import.imported_at)
-        })
+    ) -> Option<Vec<Report<'_>>> {
+        let imports =
+            self.reports.get(key)?.iter().filter(|import| import.scope.contains(&row.spec));
+        let mut reports: Vec<Report<'_>> = imports
+            .filter_map(|import| Some(Report { import, image: import.content.image()? }))
+            .filter(|report| accepts(report.image))
+            .collect();
+        reports.sort_by_key(|report| Reverse((report.image.scanned_at, report.import.imported_at)));
+        let latest = reports.first()?.image;
+        reports.retain(|report| report.image.id == latest.id);
+        Some(reports)
     }
 
     /// Assesses Docker's containers. A Kubernetes source assesses its own, because only it knows their digests.
@@ -125,4 +129,23 @@ impl Imports {
         }
         assessment
     }
+}
+
+/// Returns the verdict of the first report that has one for the rule at this index of [`RULES`].
+fn assess(reports: &[Report<'_>], rule: usize, reference: &str, now: WallTime) -> Verdict {
+    for Report { import, image } in reports {
+        let Some(verdict) = image.verdicts(reference)[rule].take() else { continue };
+        if let Some(reason) = import.expired(now) {
+            return Verdict::NotAssessed(reason);
+        }
+        if verdict == Verdict::Pass && image.lacks_advisories {
+            return Verdict::NotAssessed(format!(
+                "Trivy has no current advisories for the OS of {reference}"
+            ));
+        }
+        return verdict;
+    }
+    Verdict::NotAssessed(format!(
+        "no report of {reference} is stated to cover this severity; import a complete scan with `--covers critical,high`"
+    ))
 }

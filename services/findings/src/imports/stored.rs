@@ -2,8 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use api_types::finding_imports::{FindingImport, ManagedResource, NewFindingImport, TrivyReport};
-use kit::findings::images::{ImageScan, Vulnerability};
+use api_types::finding_imports::{
+    FindingImport, ManagedResource, NewFindingImport, ScanSeverity, TrivyReport,
+};
+use kit::findings::{
+    Verdict,
+    images::{ImageScan, Vulnerability},
+};
 use model::{Labels, Millis, ResourceId, WallTime, decode, selector::Selector};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -21,6 +26,8 @@ pub(super) const REPORTER_PREFIX: &str = "import:";
 const DEFAULT_VALIDITY: Millis = Millis::from_secs(30 * 86_400);
 /// A repository of 255 characters, and a usual tag.
 const MAX_NAME_BYTES: usize = 300;
+/// In the order of [`ImageScan::verdicts`].
+const SEVERITIES: [ScanSeverity; 2] = [ScanSeverity::Critical, ScanSeverity::High];
 
 /// A vulnerability report or a state.
 #[derive(Serialize, Deserialize)]
@@ -49,7 +56,10 @@ pub(super) struct Image {
     pub(super) scanned_at: WallTime,
     /// True if Trivy does not support its distribution, or that has reached its end of life.
     pub(super) lacks_advisories: bool,
-    pub(super) scan: ImageScan,
+    scan: ImageScan,
+    /// The severities that the scan may not have looked for in every package. Empty in the imports of version 0.4.0.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    uncovered: Vec<ScanSeverity>,
 }
 
 /// See [`ManagedResource`].
@@ -70,7 +80,7 @@ impl Import {
     /// # Errors
     /// The message names the invalid field.
     pub fn new(request: NewFindingImport, scope: Selector, now: WallTime) -> Result<Self, String> {
-        let NewFindingImport { name, valid_for, trivy, resources } = request;
+        let NewFindingImport { name, valid_for, trivy, covers, resources } = request;
         let valid_for = valid_for.map_or(Ok(DEFAULT_VALIDITY), |text| text.parse());
         let valid_for = valid_for.map_err(|error| format!("`valid_for`: {error}"))?;
         let scanned = trivy
@@ -80,7 +90,12 @@ impl Import {
         let name = decode::text(MAX_NAME_BYTES)(&json!(name))
             .map_err(|error| format!("`name`: {error}"))?;
         let content = match (trivy, resources) {
-            (Some(report), None) => Content::Image(Box::new(Image::new(report, &name, now)?)),
+            (Some(report), None) => {
+                Content::Image(Box::new(Image::new(report, &name, &covers, now)?))
+            }
+            (None, Some(_)) if !covers.is_empty() => {
+                return Err("`covers` applies to a Trivy report, not to a state".to_owned());
+            }
             (None, Some(all)) => Content::State(
                 all.into_iter().map(|one| Managed::new(one, now)).collect::<Result<_, _>>()?,
             ),
@@ -94,7 +109,12 @@ impl Import {
                 "the report of {made_at} is older than {valid_for}; scan the image again"
             ));
         }
-        let digest = Sha256::digest(json!([scope, name, image.map(|image| &image.id)]).to_string());
+        let mut identity = vec![json!(scope), json!(name), json!(image.map(|image| &image.id))];
+        // A report must not replace one that has a result for a rule on which it has none.
+        let verdicts = image.into_iter().flat_map(|image| image.verdicts(&name));
+        let undecided = verdicts.zip(SEVERITIES).filter(|(verdict, _)| verdict.is_none());
+        identity.extend(undecided.map(|(_, severity)| json!(severity)));
+        let digest = Sha256::digest(json!(identity).to_string());
         let id = digest.iter().take(8).map(|byte| format!("{byte:02x}")).collect();
         Ok(Self { id, name, scope, imported_at: now, expires_at, content })
     }
@@ -107,6 +127,11 @@ impl Import {
             name: self.name.clone(),
             scope: self.scope.to_string(),
             resources: self.content.image().is_none().then_some(self.resources().len()),
+            uncovered: self
+                .content
+                .image()
+                .map(|image| image.uncovered.clone())
+                .unwrap_or_default(),
             imported_at: self.imported_at.to_string(),
             expires_at: self.expires_at.to_string(),
         }
@@ -147,7 +172,12 @@ impl Content {
 }
 
 impl Image {
-    fn new(mut report: TrivyReport, name: &str, now: WallTime) -> Result<Self, String> {
+    fn new(
+        mut report: TrivyReport,
+        name: &str,
+        covers: &[ScanSeverity],
+        now: WallTime,
+    ) -> Result<Self, String> {
         report.reduce()?;
         let TrivyReport { created_at, metadata, results, .. } = report;
         let scanned_at = created_at.map_or(Some(now), |text| WallTime::parse_rfc3339(&text));
@@ -170,7 +200,17 @@ impl Image {
             scanned_at: scanned_at.ok_or("`CreatedAt` is not an RFC 3339 time")?.min(now),
             lacks_advisories: metadata.os.is_some_and(|os| os.end_of_life || !has_os_result),
             scan,
+            uncovered: SEVERITIES.into_iter().filter(|one| !covers.contains(one)).collect(),
         })
+    }
+
+    /// Returns the verdict of each rule; `None` if the scan has found nothing, but may not have looked.
+    pub(super) fn verdicts(&self, reference: &str) -> [Option<Verdict>; 2] {
+        let mut verdicts = self.scan.verdicts(reference).map(Some);
+        for (verdict, severity) in verdicts.iter_mut().zip(SEVERITIES) {
+            verdict.take_if(|found| *found == Verdict::Pass && self.uncovered.contains(&severity));
+        }
+        verdicts
     }
 }
 

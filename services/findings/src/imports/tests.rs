@@ -23,7 +23,7 @@ fn report(scope: &str, name: &str, severity: &str, digests: &[&str]) -> Import {
     let found = json!({"VulnerabilityID": "CVE-1", "PkgName": "acme", "Severity": severity});
     let report = json!({"SchemaVersion": 2, "ArtifactName": name, "Results": [{"Vulnerabilities": [found]}],
         "Metadata": {"ImageID": format!("sha256:{severity}"), "RepoDigests": digests}});
-    import(scope, json!({"trivy": report}))
+    import(scope, json!({"trivy": report, "covers": ["critical", "high"]}))
 }
 
 fn state(scope: &str, ids: &[&str]) -> Import {
@@ -150,28 +150,65 @@ fn an_unsupported_or_retired_distribution_never_passes() {
     {
         let report = json!({"SchemaVersion": 2, "ArtifactName": "shop:1", "Results": [{"Class": class}],
             "Metadata": {"ImageID": "a", "OS": {"EOSL": is_retired}}});
-        let imports = Imports::new(vec![import("", json!({"trivy": report}))]);
+        let request = json!({"trivy": report, "covers": ["critical"]});
+        let imports = Imports::new(vec![import("", request)]);
         let verdicts = imports.assess_image(&row("w", "a", |_| {}), "shop:1", None, LATER).unwrap();
         assert_eq!(verdicts[0] == Verdict::Pass, passes, "{class}");
     }
 }
 
 #[test]
-fn a_list_of_packages_alone_is_no_clean_scan() {
-    let low = json!([{"VulnerabilityID": "CVE-2099-1", "PkgName": "a", "Severity": "LOW"}]);
-    for (result, is_accepted) in [
-        (json!({"Class": "os-pkgs", "Packages": [{}]}), false),
-        (json!({"Class": "os-pkgs", "Packages": [{}], "Vulnerabilities": low}), true),
-        (json!({"Class": "os-pkgs"}), true),
+fn only_a_report_that_covers_a_severity_can_pass_it() {
+    let scan = |build: &str, severities: &[&str], covers: &[&str]| {
+        let found =
+            |severity| json!({"VulnerabilityID": "CVE-1", "PkgName": "a", "Severity": severity});
+        let found: Vec<_> = severities.iter().map(found).collect();
+        let report = json!({"SchemaVersion": 2, "ArtifactName": "shop:1", "Metadata": {"ImageID": build},
+            "Results": [{"Class": "os-pkgs", "Packages": [{}], "Vulnerabilities": found}]});
+        import("", json!({"trivy": report, "covers": covers}))
+    };
+    let both = ["critical", "high"];
+    let vulnerable = || scan("a", &["CRITICAL", "HIGH"], &[]);
+    for (first, second, expected) in [
+        (scan("a", &[], &[]), scan("a", &[], &[]), ["NotAssessed", "NotAssessed"]),
+        (vulnerable(), scan("a", &[], &[]), ["Fail", "Fail"]),
+        (vulnerable(), scan("a", &[], &["critical"]), ["Pass", "Fail"]),
+        (vulnerable(), scan("a", &[], &both), ["Pass", "Pass"]),
+        (scan("a", &[], &both), scan("a", &["HIGH"], &[]), ["Pass", "Fail"]),
+        (scan("a", &[], &both), scan("b", &[], &[]), ["NotAssessed", "NotAssessed"]),
     ] {
-        let report = json!({"SchemaVersion": 2, "ArtifactName": "a", "Metadata": {"ImageID": "a"}, "Results": [result]});
-        let request = serde_json::from_value(json!({"trivy": report})).unwrap();
-        assert_eq!(
-            Import::new(request, "".parse().unwrap(), LATER).is_ok(),
-            is_accepted,
-            "{result}"
-        );
+        let mut stored = vec![first];
+        stored.retain(|old| old.id != second.id);
+        stored.push(Import { imported_at: LATER, ..second });
+        let workload = row("w", "a", |_| {});
+        let verdicts = Imports::new(stored).assess_image(&workload, "shop:1", None, LATER).unwrap();
+        for (verdict, expected) in verdicts.iter().zip(expected) {
+            assert!(format!("{verdict:?}").starts_with(expected), "{verdicts:?}");
+        }
     }
+}
+
+#[test]
+fn the_groups_and_balancers_of_gke_are_not_unmanaged() {
+    let mut rows = cloud(0.0);
+    rows.truncate(1);
+    for (kind, name) in [
+        ("group", "gke-shop-default-pool-9e3e8e7a-grp"),
+        ("group", "gke-runners"),
+        ("balancer", "k8s1-0a1b2c3d-shop-web-80-4e5f6a7b"),
+        ("balancer", "a0123456789abcdef0123456789abcde"),
+        ("balancer", "api"),
+    ] {
+        rows.push(Arc::new(row(&format!("{kind}:{name}"), "a", |spec| {
+            name.clone_into(&mut spec.name);
+            spec.labels.insert("cloud", "google".into());
+        })));
+    }
+    let states = [Arc::new(state("", &["instance:same"]))];
+    assert_eq!(
+        failures(&Clouds::new(&rows, LATER).unmanaged(&states)),
+        ["no imported state has the balancer api", "no imported state has the group gke-runners"]
+    );
 }
 
 #[test]

@@ -1,7 +1,7 @@
-//! Keeps the charts of saved dashboards in the cache.
+//! Keeps the charts of dashboards in the cache.
 //!
 //! Only the browser resolves variables. A chart that has some is therefore warmed as it was last viewed.
-//! Invariant: no timer runs without a saved dashboard, and warming takes at most a twentieth of the time.
+//! Invariant: no timer runs without a chart, and warming takes at most a twentieth of the time.
 
 use std::{
     collections::HashMap,
@@ -11,19 +11,13 @@ use std::{
 
 use promql::Steps;
 use regex::Regex;
-use serde::{Deserialize, Serialize};
 use series::{DAY, Scope};
-use store::{Collection, Limits, Prefix};
 use tokio::time::sleep;
 
 use super::memory::Key;
-use crate::{QueryContext, Shared, query::LOOKBACK};
+use crate::{History, QueryContext, Shared, query::LOOKBACK};
 
-/// The API writes these.
-static DASHBOARDS: Collection<Dashboard> = Collection::json(Prefix::Dashboard, Limits::NONE);
 const INTERVAL: Duration = Duration::from_secs(60);
-/// Minimum time between searches for a first dashboard, because `meta` also changes with every batch of samples.
-const SEARCH_INTERVAL: Duration = Duration::from_secs(5);
 const TIMEOUT: Duration = Duration::from_secs(10);
 const PAUSE_FACTOR: u32 = 19;
 /// The view with which a dashboard opens, and its built-in variables (`ui/src/api/promql.ts`).
@@ -36,38 +30,20 @@ static VARIABLE: LazyLock<Regex> = LazyLock::new(|| {
         .expect("the pattern is valid")
 });
 
-/// The part of a saved dashboard that has its queries.
-#[derive(Serialize, Deserialize)]
-struct Dashboard {
-    /// Its team, whose view of it is warmed.
-    #[serde(default)]
-    scope: Option<Scope>,
-    panels: Vec<Panel>,
-}
-
-#[derive(Serialize, Deserialize)]
-struct Panel {
-    kind: String,
-    #[serde(default)]
-    queries: Vec<Query>,
-}
-
-#[derive(Serialize, Deserialize)]
-struct Query {
-    expr: String,
+impl History {
+    /// Replaces the queries of the dashboards' line charts. Each has the scope of the team whose view is warmed.
+    pub fn set_charts(&self, queries: Vec<(String, Scope)>) {
+        self.0.cache.charts.send_replace(queries);
+    }
 }
 
 pub(crate) async fn run_warming(shared: Arc<Shared>) {
-    let (settings, mut applied) = (&shared.settings, shared.shards.meta_applied());
+    let settings = &shared.settings;
     if !settings.cache.enabled || !settings.cache.warm || settings.read_url.is_some() {
         return;
     }
-    loop {
-        if DASHBOARDS.count(&shared.shards) == 0 {
-            let Ok(()) = applied.changed().await else { return };
-            sleep(SEARCH_INTERVAL).await;
-            continue;
-        }
+    let mut charts = shared.cache.charts.subscribe();
+    while charts.wait_for(|queries| !queries.is_empty()).await.is_ok() {
         for (key, length) in shared.blocking(views).await.unwrap_or_default() {
             let started = Instant::now();
             let work = move |shared: &Shared, context: QueryContext<'_>| {
@@ -103,13 +79,7 @@ fn warm(shared: &Shared, context: &QueryContext<'_>, key: &Key, length: i64) {
 
 /// Returns the queries to warm, each with the length of its range.
 fn views(shared: &Shared) -> HashMap<Key, i64> {
-    let mut saved: Vec<(String, Scope)> = Vec::new();
-    for Dashboard { scope, panels } in DASHBOARDS.values(&shared.shards, "") {
-        let scope = scope.unwrap_or_default();
-        let lines = panels.into_iter().filter(|panel| panel.kind == "line");
-        saved
-            .extend(lines.flat_map(|panel| panel.queries).map(|query| (query.expr, scope.clone())));
-    }
+    let saved = shared.cache.charts.borrow().clone();
     let templates: Vec<_> = saved.iter().map(|(query, _)| Template::new(query)).collect();
     let mut viewed = shared.cache.memory.lock().live_views(shared.now() - DAY);
     viewed.retain(|(key, _)| Template::any_matches(&templates, &key.query));

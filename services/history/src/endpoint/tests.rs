@@ -153,6 +153,33 @@ async fn an_oauth2_token_is_cached_and_the_secret_may_be_needed_in_the_form() {
 }
 
 #[tokio::test]
+async fn a_rejected_oauth2_token_is_not_sent_again() {
+    for rejection in ["401 Unauthorized", "403 Forbidden"] {
+        let issued = Arc::new(Mutex::new(0));
+        let issuer = serve(move |_| {
+            let mut issued = issued.lock();
+            *issued += 1;
+            ok(&json!({"access_token": format!("t{issued}")}).to_string())
+        })
+        .await;
+        let server = serve(move |request| {
+            if request.contains("Bearer t1") {
+                format!("{rejection}\r\ncontent-length: 0\r\n\r\n")
+            } else {
+                ok("")
+            }
+        })
+        .await;
+        let oauth2 = json!({"client_id": "me", "client_secret": "s3", "token_url": issuer});
+        let target = endpoint(&server, json!({"oauth2": oauth2}));
+        for is_accepted in [false, true] {
+            let request = Box::pin(target.request(Method::GET, target.url.clone())).await.unwrap();
+            assert_eq!(target.send(request).await.unwrap().status().is_success(), is_accepted);
+        }
+    }
+}
+
+#[tokio::test]
 async fn a_rotated_client_certificate_and_the_server_name_are_used() {
     let [server, known, unknown] = ["exporter.test", "known.test", "unknown.test"]
         .map(|name| rcgen::generate_simple_self_signed([name.to_owned()]).unwrap());

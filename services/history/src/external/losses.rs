@@ -21,10 +21,13 @@ pub(crate) enum Loss {
     Disk,
     Damaged,
     Rejected,
+    /// Accepted, but not returned by a query. Only the samples that were read back are counted.
+    Discarded,
 }
 
 impl Loss {
-    pub(super) const ALL: [Self; 4] = [Self::Overflow, Self::Disk, Self::Damaged, Self::Rejected];
+    pub(super) const ALL: [Self; 5] =
+        [Self::Overflow, Self::Disk, Self::Damaged, Self::Rejected, Self::Discarded];
 
     pub(super) fn as_str(self) -> &'static str {
         match self {
@@ -32,6 +35,7 @@ impl Loss {
             Self::Disk => "disk",
             Self::Damaged => "damaged",
             Self::Rejected => "rejected",
+            Self::Discarded => "discarded",
         }
     }
 }
@@ -53,13 +57,25 @@ struct Window {
     last_loss: Instant,
     sent_before: u64,
     lost: u64,
-    /// True if the queue has failed, which matters at any rate.
+    /// True if the queue has failed, or the store discards a class of series. Both matter at any rate.
     is_severe: bool,
     description: String,
 }
 
 impl Losses {
     pub(crate) fn record(&mut self, loss: Loss, samples: u64, reason: &str) {
+        self.add(loss, samples, reason, matches!(loss, Loss::Overflow | Loss::Disk));
+    }
+
+    /// Records an accepted series that the store does not return. `is_systematic` is true if it stands for all series of its size,
+    /// whose share of the samples is unknown.
+    pub(super) fn record_discarded(&mut self, labels: Labels, reason: &str, is_systematic: bool) {
+        self.add(Loss::Discarded, 1, reason, is_systematic);
+        self.rejected.retain(|_, at| at.elapsed() < WINDOW);
+        self.remember(labels);
+    }
+
+    fn add(&mut self, loss: Loss, samples: u64, reason: &str, is_severe: bool) {
         if samples == 0 {
             return;
         }
@@ -80,7 +96,6 @@ impl Losses {
         });
         window.lost += samples;
         window.last_loss = Instant::now();
-        let is_severe = matches!(loss, Loss::Overflow | Loss::Disk);
         if is_severe || !window.is_severe {
             window.is_severe = is_severe;
             window.description = format!("samples were dropped: {reason}");
@@ -91,12 +106,15 @@ impl Losses {
     pub(crate) fn record_series(&mut self, batch: &Batch) {
         self.rejected.retain(|_, at| at.elapsed() < WINDOW);
         for entry in batch.entries() {
-            let labels = entry.labels.to_labels();
-            let has_room =
-                self.rejected.len() < MAX_REJECTED_SERIES || self.rejected.contains_key(&labels);
-            if has_room && matches!(entry.datum, Datum::Float(_) | Datum::Histogram(_)) {
-                self.rejected.insert(labels, Instant::now());
+            if matches!(entry.datum, Datum::Float(_) | Datum::Histogram(_)) {
+                self.remember(entry.labels.to_labels());
             }
+        }
+    }
+
+    fn remember(&mut self, labels: Labels) {
+        if self.rejected.len() < MAX_REJECTED_SERIES || self.rejected.contains_key(&labels) {
+            self.rejected.insert(labels, Instant::now());
         }
     }
 
@@ -128,6 +146,19 @@ impl Losses {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_discarded_series_holds_its_alerts_and_is_a_problem_if_its_size_is_the_cause() {
+        let labels = Labels::of([("id", "a")]);
+        for is_systematic in [true, false] {
+            let mut losses = Losses::default();
+            losses.record_discarded(labels.clone(), "why", is_systematic);
+            losses.sent += 1_000;
+            assert_eq!(losses.problem().is_some(), is_systematic);
+            assert!(losses.warning().is_some());
+            assert_eq!(losses.rejected_series(), std::slice::from_ref(&labels));
+        }
+    }
 
     #[tokio::test(start_paused = true)]
     async fn any_overflow_and_more_than_a_percent_of_rejections_are_a_problem_for_a_while() {

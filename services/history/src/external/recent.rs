@@ -40,6 +40,14 @@ impl RecentRequests {
         }
     }
 
+    /// Returns about `max_bytes` of the bodies that were accepted after `since`. They are spread evenly, and `round`
+    /// shifts them, so that no scrape target is always left out.
+    pub(super) fn sample(&self, since: Instant, max_bytes: usize, round: usize) -> Vec<Vec<u8>> {
+        let new = || self.bodies.iter().filter(|(at, _)| *at > since).map(|(_, body)| body);
+        let stride = new().map(Vec::len).sum::<usize>().div_ceil(max_bytes).max(1);
+        new().skip(round % stride).step_by(stride).cloned().collect()
+    }
+
     /// Records that the store may have crashed.
     pub(crate) fn mark_unconfirmed(&mut self) {
         self.unconfirmed = self.bodies.len();
@@ -71,5 +79,17 @@ mod tests {
         assert_eq!(recent.take_unconfirmed(), [[2]]);
         recent.mark_unconfirmed();
         assert_eq!(recent.take_unconfirmed(), [[5], [6]]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_sample_has_only_new_bodies_and_other_ones_in_the_next_round() {
+        let mut recent = RecentRequests::new(1 << 20);
+        recent.push(vec![1]);
+        let since = Instant::now();
+        advance(Duration::from_secs(1)).await;
+        (2..=5).for_each(|byte| recent.push(vec![byte]));
+        assert_eq!(recent.sample(since, 4, 0), [[2], [3], [4], [5]]);
+        assert_eq!(recent.sample(since, 2, 0), [[2], [4]]);
+        assert_eq!(recent.sample(since, 2, 1), [[3], [5]]);
     }
 }

@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use client::{http::describe_chain, retry::retry_after};
+use client::retry::retry_after;
 use model::legacy_text;
 use reqwest::{
     Method, Response, StatusCode,
@@ -156,6 +156,6 @@ impl WriteRequest {
             .header("X-Prometheus-Remote-Write-Version", "0.1.0")
             .timeout(self.timeout())
             .body(self.body.clone());
-        client::http::send(request).await.map_err(describe_chain)
+        endpoint.send(request).await
     }
 }

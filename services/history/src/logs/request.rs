@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client::http::{Redactor, describe_chain, read_body, send};
+use client::http::{Redactor, describe_chain, read_body};
 use logquery::{Error, Request};
 use reqwest::{Method, Response, StatusCode, header::CONTENT_TYPE};
 use serde::{Deserialize, Serialize};
@@ -51,7 +51,7 @@ impl LogRequest {
                 builder.header(CONTENT_TYPE, content_type).body(body.clone())
             }
         };
-        send(builder.timeout(self.timeout())).await.map_err(describe_chain)
+        self.endpoint.send(builder.timeout(self.timeout())).await
     }
 }
 

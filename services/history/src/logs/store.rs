@@ -5,8 +5,10 @@ use std::{collections::BTreeMap, fmt, sync::Arc};
 use config::links::{QueryTemplate, Values};
 use logquery::{Dialect, Error, Filter, Index, Selection};
 use model::{Millis, redact::REDACTED, selector::Requirement};
+use parking_lot::Mutex;
 use series::{Labels, Scope};
 use tail::Redactor;
+use tokio::time::Instant;
 
 use crate::{Endpoint, failover::Route, slots::Slots};
 
@@ -37,12 +39,19 @@ pub(crate) struct Traffic {
     pub(super) route: Route,
     pub(super) rules: Slots,
     pub(super) users: Slots,
+    /// The last successful check of its settings.
+    pub(super) checked_at: Mutex<Option<Instant>>,
 }
 
 impl Default for Traffic {
     fn default() -> Self {
         let slots = || Slots::new(MAX_QUERIES, MAX_QUERIES / 2);
-        Self { route: Route::default(), rules: slots(), users: slots() }
+        Self {
+            route: Route::default(),
+            rules: slots(),
+            users: slots(),
+            checked_at: Mutex::default(),
+        }
     }
 }
 

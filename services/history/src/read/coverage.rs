@@ -46,7 +46,7 @@ impl Coverage {
             return self.retained_from;
         }
         let from = self.retained_from.max(self.recorded_from);
-        match self.periods.last().filter(|_| !selects_only(matchers, is_local_metric)) {
+        match self.periods.last().filter(|_| !selects_local_metrics(matchers)) {
             Some(period) => from.max(period.end.saturating_add(SWITCH_MARGIN)),
             None => from,
         }
@@ -56,7 +56,7 @@ impl Coverage {
     pub(super) fn was_written_locally(&self, matchers: &[Matcher], range: &Times) -> bool {
         let overlaps =
             |period: &Range<i64>| period.start <= *range.end() && *range.start() < period.end;
-        selects_only(matchers, is_local_metric) || !self.periods.iter().any(overlaps)
+        selects_local_metrics(matchers) || !self.periods.iter().any(overlaps)
     }
 
     /// Narrows a range to the times at which local samples may not have reached the external store.
@@ -102,6 +102,11 @@ impl Coverage {
         }
         parts
     }
+}
+
+/// True if a selector can match only [local metrics](is_local_metric).
+pub(super) fn selects_local_metrics(matchers: &[Matcher]) -> bool {
+    selects_only(matchers, is_local_metric)
 }
 
 /// True if `is_wanted` holds for every metric that a selector can match. It must hold for all of [`OWN_PREFIX`].
@@ -160,7 +165,7 @@ mod tests {
 
     #[test]
     fn a_selector_is_local_only_if_it_can_match_no_other_metric() {
-        let is_local = |text| selects_only(&promql::selector(text).unwrap(), is_local_metric);
+        let is_local = |text| selects_local_metrics(&promql::selector(text).unwrap());
         assert!(is_local("{__name__=~'up|bellwether_resource_.+'}"));
         for text in [
             "{job='up'}",

@@ -53,10 +53,17 @@ impl QueryContext<'_> {
     ///
     /// See [`Error`].
     pub fn query(&self, text: &str, steps: Steps) -> Result<QueryResult> {
-        match self.remote.as_ref().filter(|remote| remote.purpose == Purpose::Browse) {
-            // Without a scope the text is not parsed, so it may be in the store's own dialect.
-            Some(remote) => remote.delegate(text, steps, &StoreLabels::default(), &self.bounds),
-            None => self.evaluate(&Query::parse(text)?, steps, &self.bounds),
+        let parsed = Query::parse(text);
+        let Some(remote) = self.remote.as_ref().filter(|remote| remote.purpose == Purpose::Browse)
+        else {
+            return self.evaluate(&parsed?, steps, &self.bounds);
+        };
+        // Without a scope the text need not parse, so it may be in the store's own dialect.
+        let selectors = parsed.as_ref().map(Query::selectors).unwrap_or_default();
+        let delegate = || remote.delegate(text, steps, &StoreLabels::default(), &self.bounds);
+        match remote.browse(&selectors, delegate)? {
+            Some(result) => Ok(result),
+            None => self.store.evaluate(&parsed?, steps, &self.bounds),
         }
     }
 }

@@ -158,12 +158,13 @@ impl QueryContext<'_> {
         fetch: impl FnOnce(&Remote<'_>, &StoreLabels) -> Result<Vec<Item>>,
     ) -> Result<All> {
         let Some(remote) = self.remote_for(selectors, range) else { return Ok(local) };
-        let fetched =
-            remote.store_labels(selectors, &self.bounds).and_then(|labels| fetch(remote, &labels));
+        let read = || {
+            remote.store_labels(selectors, &self.bounds).and_then(|labels| fetch(remote, &labels))
+        };
         if remote.purpose == Purpose::Browse {
-            return fetched.map(All::from_iter);
+            return Ok(remote.browse(selectors, read)?.map_or(local, All::from_iter));
         }
-        let fetched = fetched.and_then(|items| remote.confirm(&self.bounds, true).map(|()| items));
+        let fetched = read().and_then(|items| remote.confirm(&self.bounds, true).map(|()| items));
         local.extend(remote.tolerate(fetched, true)?);
         Ok(local)
     }

@@ -14,9 +14,13 @@ use futures_util::FutureExt;
 use parking_lot::Mutex;
 use promql::{Error, QueryLimits};
 use series::{Matcher, Store};
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
-use super::{Result, Times, coverage::Coverage, labels::Learned};
+use super::{
+    Result, Times,
+    coverage::{Coverage, selects_local_metrics},
+    labels::Learned,
+};
 use crate::{
     External, History, Permit, QUERY_TIMEOUT,
     query::LOOKBACK,
@@ -31,6 +35,8 @@ const MAX_ADMITTED: usize = 128;
 pub(crate) const MAX_THREADS: usize = MAX_ADMITTED + MAX_RUNNING;
 /// Time after which a waiting query notices that its caller is gone.
 const CANCEL_INTERVAL: Duration = Duration::from_millis(250);
+/// Time after which a query that has a local result tests whether the store is down or only slow.
+const TEST_INTERVAL: Duration = Duration::from_secs(3);
 
 /// The state that all queries of a node share.
 pub(crate) struct State {
@@ -58,7 +64,7 @@ pub(super) enum Purpose {
     Decision,
     /// A person sees the result with its warnings.
     Display,
-    /// A person sees everything in the store of `read_url`, and nothing else.
+    /// A person sees everything in the store of `read_url`. While that fails, they see the local metrics.
     Browse,
 }
 
@@ -76,6 +82,8 @@ pub(crate) struct Remote<'a> {
     pub(super) stats: Cell<Option<serde_json::Value>>,
     pub(crate) local_slot: RefCell<Option<Permit>>,
     slots: RefCell<Vec<Permit>>,
+    /// True if the local store responds instead of a store of `read_url` that fails.
+    has_fallback: Cell<bool>,
     /// Fails the remaining requests at once, instead of letting each time out.
     outage: OnceCell<Error>,
 }
@@ -101,12 +109,26 @@ impl<'a> Remote<'a> {
             stats: Cell::default(),
             local_slot: RefCell::default(),
             slots: RefCell::default(),
+            has_fallback: Cell::default(),
             outage: OnceCell::new(),
         })
     }
 
     pub(super) fn is_local(&self, matchers: &[Matcher], range: &Times) -> bool {
         self.purpose != Purpose::Browse && *range.start() >= self.coverage.local_from(matchers)
+    }
+
+    /// Reads from the store of `read_url`. Returns `None`, with a warning, if that fails and only local metrics are
+    /// selected. The store comes first, because it also has those of other writers.
+    pub(super) fn browse<T>(
+        &self,
+        selectors: &[Vec<Matcher>],
+        read: impl FnOnce() -> Result<T>,
+    ) -> Result<Option<T>> {
+        let has_fallback = !selectors.is_empty()
+            && selectors.iter().all(|matchers| selects_local_metrics(matchers));
+        self.has_fallback.set(has_fallback);
+        self.tolerate(read().map(Some), has_fallback)
     }
 
     /// Sends a request to a route after `/api/v1/`.
@@ -119,12 +141,17 @@ impl<'a> Remote<'a> {
         let own = parameters.iter().map(|(name, value)| (*name, &**value));
         let passed = self.parameters.iter().map(|(name, value)| (&**name, &**value));
         let query = Query::new(route, own.chain(passed), QUERY_TIMEOUT);
-        let shared = Arc::clone(&self.history.0);
+        let history = self.history.clone();
+        let has_fallback = self.has_fallback.get();
         let max_bytes = max_response_bytes(limits);
         let reply = self.wait(limits, async move {
+            let shared = &history.0;
             let store =
                 shared.read_endpoint().ok_or_else(|| unavailable("it is no longer configured"))?;
-            shared.read_remote(store, query, max_bytes).await
+            tokio::select! {
+                reply = Box::pin(shared.read_remote(store, query, max_bytes)) => reply,
+                error = Box::pin(wait_for_outage(&history)), if has_fallback => Err(error),
+            }
         })?;
         match reply {
             Ok(reply) => self
@@ -219,6 +246,16 @@ impl<'a> Remote<'a> {
         };
         let output = self.history.0.threads.block_on(bounded).flatten();
         output.ok_or_else(|| unavailable("it did not respond in time"))
+    }
+}
+
+/// Returns once the store fails a small query. A store that hangs would otherwise leave no time for a local result.
+async fn wait_for_outage(history: &History) -> Error {
+    loop {
+        sleep(TEST_INTERVAL).await;
+        if let Err(reason) = history.learn_added_labels(None).await {
+            return Error::Unavailable(reason.0);
+        }
     }
 }
 

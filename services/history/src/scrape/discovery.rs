@@ -1,8 +1,10 @@
-//! Service discovery: static lists, files, DNS, HTTP, Kubernetes, EC2 and our own resources.
+//! Service discovery: static lists, files, DNS, HTTP, Kubernetes, Consul, EC2 and our own resources.
 //!
 //! Invariant: a failed refresh never removes a target.
 
+pub(crate) mod consul;
 mod dns;
+pub(crate) mod known;
 pub(crate) mod kubernetes;
 mod request;
 pub(crate) mod resources;
@@ -11,7 +13,6 @@ mod tests;
 
 use std::{fmt, path::Path, sync::Arc, time::Duration};
 
-use client::http::describe_chain;
 use futures_util::future::{BoxFuture, join_all};
 use model::Millis;
 use reqwest::{Method, RequestBuilder, header::ACCEPT};
@@ -20,7 +21,7 @@ use series::Labels;
 use tokio::time::Instant;
 use tracing::warn;
 
-use super::target::ADDRESS;
+use super::{Job, target::ADDRESS};
 use crate::{
     Endpoint, Shared, endpoint,
     failover::{Outbound, Route, SendError},
@@ -52,6 +53,7 @@ pub(crate) enum Discovery {
     Addresses(String, u16, bool),
     Http(Box<Endpoint>),
     Kubernetes(Box<Kubernetes>),
+    Consul(Box<consul::Consul>),
     Cloud(Cloud),
     Resources(resources::Resources),
     /// A discovery with its own refresh interval. The others are refreshed with their job.
@@ -107,6 +109,40 @@ impl Discovered {
             pending.push(state.refresh(job, discovery, movable));
         }
         join_all(pending).await;
+        if let Some(failover) = failover {
+            Box::pin(self.share(job, failover)).await;
+        }
+    }
+
+    /// Gives a failing discovery without targets those of another node, and offers this node's to the others.
+    async fn share(&mut self, job: &str, Failover { shared, owner }: Failover<'_>) {
+        let mut pending = Vec::new();
+        for (index, state) in self.0.iter_mut().enumerate() {
+            if state.error.is_some() && state.targets.is_empty() {
+                let reference = Reference { owner, name: job.to_owned(), index };
+                pending.push(async move {
+                    state.targets = known::from_peers(shared, reference).await;
+                });
+            }
+        }
+        join_all(pending).await;
+        let lists = self.0.iter().map(|state| state.targets.clone()).collect();
+        shared.targets.discovered.insert(owner, job, lists);
+    }
+
+    /// Returns the state for a job's next version. A discovery of the same server retains its targets until it
+    /// succeeds, so that saving the job during an outage of that server removes none.
+    pub(super) fn carry_over(self, old: &Job, new: &Job) -> Self {
+        if old.scope != new.scope {
+            return Self::default();
+        }
+        let versions = old.discoveries.iter().zip(&new.discoveries);
+        let states = self.0.into_iter().zip(versions).map(|(state, (old, new))| {
+            let is_same = old.source().is_some_and(|source| new.source() == Some(source));
+            let targets = if is_same { state.targets } else { Vec::new() };
+            State { targets, ..State::default() }
+        });
+        Self(states.collect())
     }
 
     pub(crate) fn targets(&self) -> impl Iterator<Item = &Labels> {
@@ -163,6 +199,18 @@ impl Discovery {
         }
     }
 
+    /// Identifies where the targets come from, if reading that can fail.
+    fn source(&self) -> Option<&str> {
+        match self.split_interval().1 {
+            Self::Files(name, _) | Self::Services(name) | Self::Addresses(name, ..) => Some(name),
+            Self::Http(server) => Some(server.url.as_str()),
+            Self::Kubernetes(cluster) => Some(cluster.server.url.as_str()),
+            Self::Consul(catalog) => Some(catalog.server.url.as_str()),
+            Self::Cloud(_) => Some("the EC2 API"),
+            Self::Static(_) | Self::Resources(_) | Self::Every(..) => None,
+        }
+    }
+
     /// Refreshes `targets` as far as possible, and returns any error.
     async fn refresh(&self, targets: &mut Vec<Labels>) -> Result<(), String> {
         let (interval, discovery) = self.split_interval();
@@ -176,6 +224,7 @@ impl Discovery {
                 .map_err(|error| format!("{name}: {error}")),
             Self::Http(server) => http(server, interval.unwrap_or(MAX_PAUSE)).await,
             Self::Kubernetes(cluster) => cluster.find().await,
+            Self::Consul(catalog) => Box::pin(catalog.find()).await,
             Self::Cloud(Cloud(list)) => list().await.map(|all| {
                 all.iter()
                     .map(|pairs| Labels::of(pairs.iter().map(|(name, value)| (&**name, &**value))))
@@ -217,9 +266,9 @@ fn groups(list: &Value, (name, origin): (&str, &str)) -> Result<Vec<Labels>, Str
     Ok(all.iter().map(|labels| labels.with(name, origin)).collect())
 }
 
-async fn get_json(request: RequestBuilder) -> Result<Value, String> {
+async fn get_json(server: &Endpoint, request: RequestBuilder) -> Result<Value, String> {
     let request = request.header(ACCEPT, "application/json").timeout(REQUEST_TIMEOUT);
-    let response = client::http::send(request).await.map_err(describe_chain)?;
+    let response = server.send(request).await?;
     serde_json::from_slice(&endpoint::body(response, MAX_RESPONSE_BYTES).await?)
         .map_err(|error| format!("the response is not JSON: {error}"))
 }
@@ -229,7 +278,7 @@ async fn http(server: &Endpoint, interval: Duration) -> Result<Vec<Labels>, Stri
     let request = request.header("X-Prometheus-Refresh-Interval-Seconds", interval.as_secs());
     let mut origin = server.url.clone();
     let _ = origin.set_password(None);
-    groups(&get_json(request).await?, ("__meta_url", origin.as_str()))
+    groups(&get_json(server, request).await?, ("__meta_url", origin.as_str()))
 }
 
 /// Reads target files. A file that cannot be read retains its targets from `known`.

@@ -45,7 +45,7 @@ impl NoTargets {
     }
 }
 
-/// A job that has no targets, or too many.
+/// A job that has no targets, too many, or a failing discovery.
 #[derive(Debug)]
 pub struct IncompleteJob {
     /// Its name.
@@ -59,7 +59,7 @@ pub struct IncompleteJob {
 }
 
 impl History {
-    /// Describes the problem of each job within a scope that has no targets or too many, by its name.
+    /// Describes the problem of each job within a scope that may miss targets, by its name.
     #[must_use]
     pub fn incomplete_jobs(&self, scope: &Scope) -> BTreeMap<String, String> {
         let own = self.all_incomplete_jobs().into_iter().filter(|job| scope.contains(&job.scope));
@@ -83,6 +83,8 @@ impl History {
         for job in &settings.scrape_configs {
             let max = job.max_targets();
             let reason = targets.empty_jobs.lock().get(&job.name).cloned().flatten();
+            let error = targets.discovery_errors.lock().get(&job.name).cloned().flatten();
+            let reason = error.map(NoTargets::Failed).or(reason);
             let is_failure = matches!(reason, Some(NoTargets::Failed(_)) | None);
             let problem = match reason {
                 Some(NoTargets::Failed(error)) => format!("its discovery fails: {error}"),
@@ -106,6 +108,12 @@ impl History {
             });
         }
         problems
+    }
+
+    /// Returns the error of the job's last discovery, even if the job has targets.
+    #[must_use]
+    pub fn discovery_error(&self, job: &MonitorJob) -> Option<String> {
+        self.0.targets.discovery_errors.lock().get(&job.0.name)?.clone()
     }
 
     /// Returns `None` if the job has targets, or has not finished its first discovery.

@@ -1,5 +1,6 @@
 //! Decodes the service discovery keys of a scrape job or an Alertmanager.
 
+mod consul;
 mod kubernetes;
 
 use std::time::Duration;
@@ -27,6 +28,7 @@ macro_rules! with_target_keys {
             $crate::settings::discovery::DNS_SD_CONFIGS,
             $crate::settings::discovery::HTTP_SD_CONFIGS,
             $crate::settings::discovery::KUBERNETES_SD_CONFIGS,
+            $crate::settings::discovery::CONSUL_SD_CONFIGS,
             $crate::settings::discovery::EC2_SD_CONFIGS,
             $($after,)*
         ]
@@ -58,6 +60,11 @@ pub(super) const KUBERNETES_SD_CONFIGS: Key = Key::new(
     "kubernetes_sd_configs",
     ValueType::List(MAX_ENTRIES, &ValueType::Object(kubernetes::KEYS)),
     "Targets discovered from Kubernetes.",
+);
+pub(super) const CONSUL_SD_CONFIGS: Key = Key::new(
+    "consul_sd_configs",
+    ValueType::List(MAX_ENTRIES, &ValueType::Object(consul::KEYS)),
+    "Targets discovered from the services in Consul.",
 );
 pub(super) const EC2_SD_CONFIGS: Key = Key::new(
     "ec2_sd_configs",
@@ -157,7 +164,11 @@ pub(super) fn discoveries(table: &Table<'_>, context: &SettingsContext<'_>) -> V
     });
     let clusters = table.each("kubernetes_sd_configs", |one| kubernetes::decode(one, context));
     let instances = table.each("ec2_sd_configs", |one| ec2(one, context));
-    [listed, clusters, servers, instances].into_iter().chain(files).chain(names).flatten().collect()
+    let catalogs = table.each("consul_sd_configs", |one| {
+        Some(every(one, Duration::MAX, consul::decode(one, context)?))
+    });
+    let single = [listed, clusters, servers, instances, catalogs];
+    single.into_iter().chain(files).chain(names).flatten().collect()
 }
 
 pub(super) fn resources(table: &Table<'_>, scope: &Scope) -> Option<Discovery> {

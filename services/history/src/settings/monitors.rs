@@ -12,7 +12,7 @@ use model::{
 use serde_json::Value;
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::{MAX_ENTRIES, SettingsContext, scrape};
+use super::{MAX_ENTRIES, SettingsContext, restrict::restrict, scrape};
 use crate::scrape::{Discovery, Job, discovery::kubernetes::KubernetesApi};
 
 const FILE: &[Key] = &[
@@ -83,6 +83,7 @@ impl MonitorJob {
         job.name = format!("{source}/{}", job.name);
         job.access.restrict(client);
         for discovery in &mut job.discoveries {
+            restrict(discovery, client);
             if let Discovery::Kubernetes(cluster) = discovery {
                 cluster.api = Some(Arc::clone(api));
                 cluster.connection = xxh3_64(source.as_bytes());

@@ -73,9 +73,10 @@ impl Settings {
     }
 }
 
-fn restrict(discovery: &mut Discovery, client: &Arc<Client>) {
+pub(super) fn restrict(discovery: &mut Discovery, client: &Arc<Client>) {
     match discovery {
         Discovery::Http(endpoint) => endpoint.access.restrict(client),
+        Discovery::Consul(catalog) => catalog.server.access.restrict(client),
         Discovery::Kubernetes(cluster) => {
             cluster.server.access.restrict(client);
             // Jobs with the same connection share one watch.

@@ -24,6 +24,7 @@ const FILES: [&str; 5] = [
 /// The fields that select a key of a Secret or a `ConfigMap`, with their keys in Prometheus.
 const SELECTORS: &[(&str, &str)] = &[
     ("/bearerTokenSecret", "/bearer_token"),
+    ("/tokenRef", "/bearer_token"),
     ("/authorization/credentials", "/authorization/credentials"),
     ("/basicAuth/username", "/basic_auth/username"),
     ("/basicAuth/password", "/basic_auth/password"),
@@ -36,6 +37,11 @@ const SELECTORS: &[(&str, &str)] = &[
     ("/tlsConfig/cert/configMap", "/tls_config/cert"),
     ("/tlsConfig/keySecret", "/tls_config/key"),
 ];
+
+/// Returns the pointers of all fields that name a credential.
+pub(super) fn fields() -> impl Iterator<Item = &'static str> {
+    FILES.into_iter().chain(SELECTORS.iter().map(|(from, _)| *from))
+}
 
 pub(crate) fn add_files(
     config: &mut Value,

@@ -80,7 +80,7 @@ fn of_service() -> [Value; 5] {
 pub(super) fn of_probe(Object { spec, cluster, .. }: &Object) -> Result<Vec<Value>, String> {
     let prober = field(spec, "/prober/url").ok_or("spec.prober.url is missing")?;
     let mut steps = Vec::from_iter(field(spec, "/jobName").map(|name| constant("job", text(name))));
-    steps.push(json!({"source_labels": ["cluster"], "regex": "", "target_label": "cluster", "replacement": cluster}));
+    steps.push(default_cluster(cluster));
     let targets = if let Some(listed) = field(spec, "/targets/staticConfig") {
         steps.push(copy("__address__", "__param_target"));
         listed
@@ -100,6 +100,19 @@ pub(super) fn of_probe(Object { spec, cluster, .. }: &Object) -> Result<Vec<Valu
     steps.extend([copy("__param_target", "instance"), constant("__address__", text(prober))]);
     steps.extend(custom(&targets["relabelingConfigs"]));
     Ok(steps)
+}
+
+pub(super) fn of_scrape_config(Object { spec, cluster, .. }: &Object) -> Vec<Value> {
+    let mut steps = vec![copy("job", "__tmp_prometheus_job_name")];
+    steps.extend(field(spec, "/jobName").map(|name| constant("job", text(name))));
+    steps.push(default_cluster(cluster));
+    steps.extend(custom(&spec["relabelings"]));
+    steps
+}
+
+/// Sets `cluster`, unless a static target has it.
+fn default_cluster(cluster: &str) -> Value {
+    json!({"source_labels": ["cluster"], "regex": "", "target_label": "cluster", "replacement": cluster})
 }
 
 /// Targets have the `cluster` label of the source's `kube_*` series. As with an external label, a sample's own wins.

@@ -109,3 +109,14 @@ fn sources_with_filters_count_each_namespace_once_and_call_nothing_idle() {
     ]);
     assert_eq!(amounts(&month, 10.0), ["Namespace 1", "Namespace 2", "Unallocated 7"]);
 }
+
+#[test]
+fn the_daily_cost_of_a_cluster_is_that_of_its_machines_on_a_complete_day() {
+    let month = month(vec![("prod", sample(&[("a", 10)]))]);
+    let charges =
+        vec![charge(Some("i-1"), 1, 10.0), charge(Some("i-2"), 1, 7.0), charge(None, 1, 5.0)];
+    let mut bill = CostReport { charges, last_day: Some(day(1)), ..CostReport::default() };
+    assert!(month.daily_costs(&[&bill]).is_empty());
+    bill.last_day = Some(day(2));
+    assert_eq!(month.daily_costs(&[&bill])["prod"]["USD"], 10.0);
+}

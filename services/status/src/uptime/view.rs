@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, ops::Range};
 
 use api_types::uptime::{ObjectiveView, SpanView, SummaryView, UptimeView, percent};
-use model::WallTime;
+use model::{WallTime, uptime::UptimeTotals};
 use pager::Summary;
 
 /// Summarizes a period. `degraded` is the share of the time in WARNING that counts as downtime, and `target` the uptime
@@ -15,12 +15,13 @@ pub fn summary_view(
     degraded: f64,
     target: f64,
 ) -> SummaryView {
-    let known: Vec<f64> = summary
-        .resources
-        .iter()
-        .filter_map(|(_, _, uptime_totals)| percent(uptime_totals.availability(degraded)))
-        .collect();
-    let complying = known.iter().filter(|uptime| **uptime >= target).count();
+    let infrastructures = summary.infrastructures.totals();
+    let mut by_infrastructure_type: BTreeMap<&str, UptimeTotals> = BTreeMap::new();
+    for (name, totals) in &infrastructures {
+        *by_infrastructure_type.entry(*name).or_default() += *totals;
+    }
+    let of_resources = summary.resources.iter().map(|(_, _, totals)| *totals);
+    let of_infrastructures = infrastructures.iter().map(|(_, totals)| *totals);
     let objectives = summary.objectives.iter().map(
         |pager::ObjectiveStatus { objective, tally: uptime_totals, resources, error }| {
             let budget = uptime_totals.budget(objective.target).round();
@@ -48,8 +49,15 @@ pub fn summary_view(
                 (kind.to_string(), UptimeView::of(uptime_totals, degraded))
             })
             .collect(),
-        sla_compliance_percent: percent(
-            (!known.is_empty()).then(|| complying as f64 / known.len() as f64),
+        sla_compliance_percent: compliance_percent(of_resources, degraded, target),
+        by_infrastructure_type: by_infrastructure_type
+            .into_iter()
+            .map(|(name, totals)| (name.to_owned(), UptimeView::of(&totals, degraded)))
+            .collect(),
+        infrastructure_sla_compliance_percent: compliance_percent(
+            of_infrastructures,
+            degraded,
+            target,
         ),
         incident_count: summary.outage_count,
         incidents: summary
@@ -61,4 +69,15 @@ pub fn summary_view(
         names: BTreeMap::new(),
         warning: None,
     }
+}
+
+/// Returns the percentage of the totals with known uptime that meet the target.
+fn compliance_percent(
+    all: impl Iterator<Item = UptimeTotals>,
+    degraded: f64,
+    target: f64,
+) -> Option<f64> {
+    let known: Vec<f64> = all.filter_map(|totals| percent(totals.availability(degraded))).collect();
+    let complying = known.iter().filter(|uptime| **uptime >= target).count();
+    percent((!known.is_empty()).then(|| complying as f64 / known.len() as f64))
 }

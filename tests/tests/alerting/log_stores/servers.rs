@@ -92,6 +92,8 @@ async fn integration_logs_opensearch_counts_a_teams_lines_and_a_mistake_is_not_z
     for document in documents() {
         server.request(Method::POST, "/logs-1/_doc?refresh=true", document).await?;
     }
+    // As after a rollover, the newest index has no mapping yet.
+    server.request(Method::PUT, "/logs-2", json!({})).await?;
     let valid = json!({"name": "main", "type": "elasticsearch", "url": server.url(), "index": "logs-*",
         "fields": {"team": "owner.keyword"}});
     let site = Site::start(&json!([valid]), &json!([])).await?;

@@ -10,11 +10,13 @@ use serde_json::{Map, Value, json};
 use super::{APPLY, WAIT, config, get, items, put, reload, start_mock, store, write_keys};
 
 /// The keys that cannot have a marker on a test node, with the reasons.
-const SKIPPED: [(&str, &str); 7] = [
+const SKIPPED: [(&str, &str); 9] = [
+    ("auth_secret", "is rejected, because it has no effect"),
     ("rdap_url", "may have neither a login nor a query"),
     ("chat_id", "is a number"),
     ("tls_config", "needs a matching certificate and key"),
     ("ec2_sd_configs", "would query a cloud"),
+    ("consul_sd_configs", "would query a Consul agent"),
     ("kubernetes_sd_configs", "would query a cluster"),
     ("proxy_url", "only a file may set a job's proxy"),
     ("proxy_connect_header", "needs a proxy"),
@@ -134,6 +136,9 @@ impl Generator<'_> {
         for (kind, schema) in kinds.into_iter().flatten() {
             for mut case in self.cases(schema, kind) {
                 match kind.as_str() {
+                    "http" if case.document["oauth2"].is_object() => {
+                        case.document["oauth2"]["client_secret_secret"] = "client".into();
+                    }
                     "domain" => case.document["name"] = "shop.example".into(),
                     "inventory" => {
                         let item = json!({"type": "SERVICE", "name": "item", "check": {"push": {"ttl": "1h"}}});
@@ -171,7 +176,7 @@ impl Generator<'_> {
                         case.document[names[0]] = self.sample(key, names[0]);
                     }
                 }
-                if case.path.ends_with("app_token") {
+                if case.path.ends_with("app_token") || list == "rocketchat_configs" {
                     case.document["channel"] = "ops".into();
                 }
                 // No alert matches, so nothing is sent to the services' default addresses.
@@ -288,6 +293,8 @@ async fn no_declared_credential_reaches_a_viewer_an_export_a_log_or_a_disk() -> 
     file["auth"] = json!({});
     file["encryption"] = json!({"key_file": "keys"});
     file["commands"] = json!({"sample": {"path": "/bin/true"}});
+    file["secrets"] = json!({"client": {"file": "client", "origins": [mock.url]}});
+    fs::write(node.dir().join("client"), "sample")?;
     write_keys(&node.dir().join("keys"), &[1])?;
     node.configure(&config(&file))?;
     let started = Instant::now();

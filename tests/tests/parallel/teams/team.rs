@@ -182,15 +182,16 @@ impl Team {
             "/api/v2/silences" => {
                 silence(name, &json!([{"name": "job", "value": name, "isRegex": false}]))
             }
+            "/mcp" => json!({"jsonrpc": "2.0", "id": 1, "method": "tools/call",
+                "params": {"name": "list_resources"}}),
             "/graphql" => json!({"query": "{ __typename }"}),
             _ if route.contains("/metrics/job") => {
                 format!("# HELP pushed {name}\npushed{{origin=\"{name}\"}} 1\n").into()
             }
             // `queries` covers reading and writing samples. The others have their input in the URL.
             "query" | "query_range" | "query_exemplars" | "series" | "labels" | "write"
-            | "history/import" | "otlp/v1/metrics" | "/ping/{*key}" | "/acknowledge/{id}" => {
-                Value::Null
-            }
+            | "format_query" | "history/import" | "otlp/v1/metrics" | "/ping/{*key}"
+            | "/acknowledge/{id}" => Value::Null,
             _ => return None,
         })
     }

@@ -7,7 +7,7 @@ use bellwether_tests::{
     kafka::Message,
     targets::{Protocol, Targets},
 };
-use model::{WallTime, change::OPERATIONS};
+use model::{WallTime, lifecycle::LifecycleAction};
 use serde_json::{Value, json};
 
 use super::{Service, TIMEOUT, expect, uuid};
@@ -22,7 +22,10 @@ async fn integration_sinks_each_action_is_one_change_despite_duplicates_and_a_cr
     let Some(service) = Service::start("actions", target.address(0).port()).await? else {
         return Ok(());
     };
-    let actions = [&["created", "stopped", "started"][..], &OPERATIONS, &["deleted"]].concat();
+    let operations = LifecycleAction::ALL.into_iter().filter(|action| action.is_operation());
+    let mut actions = vec!["created", "stopped", "started"];
+    actions.extend(operations.map(LifecycleAction::as_str));
+    actions.push("deleted");
     let mut messages = Vec::new();
     for (action, at) in actions.iter().zip(now() - 60_000..) {
         let message = service.message(1, action);
@@ -43,9 +46,9 @@ async fn integration_sinks_each_action_is_one_change_despite_duplicates_and_a_cr
 
     let list = node.client().get("/api/v1/changes?selector=user_id=ann").await?.json();
     let items = list["items"].as_array().into_iter().flatten().rev();
-    ensure!(items.filter_map(|one| one["kind"].as_str()).eq(actions), "{list}");
+    ensure!(items.filter_map(|one| one["kind"].as_str()).eq(actions.clone()), "{list}");
     node.client().get(&format!("/api/v1/uptime/{}/timeline", uuid(1))).await?.success()?;
-    eventually("the sink has one event for each operation", TIMEOUT, async || {
+    eventually("the other topic has each message once", TIMEOUT, async || {
         let mut bodies = Vec::new();
         for message in kafka.consume(REPUBLISHED).await? {
             let body: Value = serde_json::from_str(&message.value.unwrap_or_default())?;
@@ -55,7 +58,7 @@ async fn integration_sinks_each_action_is_one_change_despite_duplicates_and_a_cr
             }
         }
         ensure!(
-            bodies.iter().filter_map(|one| one["action"].as_str()).eq(OPERATIONS),
+            bodies.iter().filter_map(|one| one["action"].as_str()).eq(actions.clone()),
             "{bodies:?}"
         );
         Ok(())

@@ -36,9 +36,16 @@ function Apply({ target }: { target: string }) {
   );
 }
 
+/** A negative saving is an added cost. */
+function Saving({ perMonth }: { perMonth: Recommendation["saving_per_month"] }) {
+  const parts = Object.entries(perMonth).map(
+    ([currency, amount]) => `${amount < 0 ? "Adds" : "Saves"} ${money(Math.abs(amount), currency)} per month`,
+  );
+  return parts.length > 0 ? <b>{parts.join(". ")}</b> : null;
+}
+
 function Item({ one, canApply }: { one: Recommendation; canApply?: boolean }) {
   const place = [one.cluster, one.namespace].filter(Boolean).join("/");
-  const savings = Object.entries(one.saving_per_month).map(([currency, amount]) => money(amount, currency));
   return (
     <li>
       <p className="tools">
@@ -52,7 +59,7 @@ function Item({ one, canApply }: { one: Recommendation; canApply?: boolean }) {
         </b>
         {place && <Badge>{place}</Badge>}
         <span>{one.summary}</span>
-        {savings.length > 0 && <b>Saves {savings.join(" + ")} per month</b>}
+        <Saving perMonth={one.saving_per_month} />
       </p>
       {one.evidence.length > 0 && <Hint>{one.evidence.join(" ")}</Hint>}
       {one.changes.length > 0 && (
@@ -88,7 +95,8 @@ function Items({ all, canApply }: { all: Recommendation[]; canApply?: boolean })
   );
 }
 
-function Lists({ list: { recommendations: all, total, warnings, computed_at } }: { list: RecommendationList }) {
+function Lists({ list }: { list: RecommendationList }) {
+  const { recommendations: all, total, warnings, computed_at, applied } = list;
   const canApply = useActions(60).data?.items.some((action) => action.applies_recommendation);
   const failures = all.filter(({ kind }) => kind === "failure");
   const waiting = all.filter(({ finding }) => finding === "not_enough_data");
@@ -107,6 +115,11 @@ function Lists({ list: { recommendations: all, total, warnings, computed_at } }:
         {[...new Set(warnings)].map((text) => (
           <Warning key={text}>{withCode(text)}</Warning>
         ))}
+        {applied && (
+          <p>
+            Applied by {count(applied.runs, "run")}. <Saving perMonth={applied.saving_per_month} />
+          </p>
+        )}
         {advice.length > 0 ? (
           <Items all={advice} canApply={canApply} />
         ) : (

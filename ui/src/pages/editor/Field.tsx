@@ -5,8 +5,9 @@ import { type ReactNode, useContext, useState } from "react";
 import type { FormField } from "../../api/schemas";
 import { SelectField, TextAreaField, TextField } from "../../components/fields";
 import { withCode } from "../../components/withCode";
+import { Assertion } from "./Assertion";
 import { FormContext } from "./context";
-import { formatInput, isKeys, type Keys, parseInput, withKey } from "./draft";
+import { type FieldsProps, formatInput, isKeys, type Keys, parseInput, withKey } from "./draft";
 import { SecretField } from "./SecretField";
 import { labelAt } from "./wording";
 
@@ -147,25 +148,23 @@ function Field(props: Props) {
   if (!["list", "map", "object"].includes(field.input)) return <Scalar {...props} />;
   if (!fits) return <Scalar {...props} field={{ ...field, input: "any" }} />;
   if (field.input !== "object") return <Rows {...props} />;
+  const object: FieldsProps = {
+    fields: field.fields.toSorted((a, b) => Number(a.input === "object") - Number(b.input === "object")),
+    pointer,
+    keys: isKeys(value) ? value : {},
+    onChange: (keys) => onChange(Object.keys(keys).length > 0 ? keys : undefined),
+  };
   return (
     <Group {...props}>
-      <div className="fields">
-        <Fields
-          fields={field.fields.toSorted((a, b) => Number(a.input === "object") - Number(b.input === "object"))}
-          pointer={pointer}
-          keys={isKeys(value) ? value : {}}
-          onChange={(keys) => onChange(Object.keys(keys).length > 0 ? keys : undefined)}
-        />
-      </div>
+      {pointer.startsWith("/check/http/assert/") ? (
+        <Assertion {...object} render={(part) => <Fields {...part} />} />
+      ) : (
+        <div className="fields">
+          <Fields {...object} />
+        </div>
+      )}
     </Group>
   );
-}
-
-export interface FieldsProps {
-  fields: FormField[];
-  pointer: string;
-  keys: Keys;
-  onChange: (keys: Keys) => void;
 }
 
 export function Fields({ fields, pointer, keys, onChange }: FieldsProps) {

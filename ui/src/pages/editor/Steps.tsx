@@ -10,8 +10,8 @@ import { ResourcePicker } from "../../components/ResourcePicker";
 import { WhoIsNotified } from "../../components/WhoIsNotified";
 import { FormContext } from "./context";
 import { AgentPicker, Authentication, IntervalPicker, KindPicker } from "./controls";
-import { type Draft, isKeys, withKey } from "./draft";
-import { Fields, type FieldsProps, Folded } from "./Field";
+import { type Draft, type FieldsProps, isKeys, withKey } from "./draft";
+import { Fields, Folded } from "./Field";
 import { type CheckPart, partOf, type ResourcePart, resourcePartOf } from "./sections";
 import type { DraftEditor } from "./useDraft";
 

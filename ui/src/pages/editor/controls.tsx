@@ -6,8 +6,8 @@ import { useQuery } from "../../api/useQuery";
 import { Field, SelectField, TextField } from "../../components/fields";
 import { withCode } from "../../components/withCode";
 import { FormContext } from "./context";
-import { isKeys, withKey } from "./draft";
-import { Fields, type FieldsProps } from "./Field";
+import { type FieldsProps, isKeys, withKey } from "./draft";
+import { Fields } from "./Field";
 import { inWords, KIND_NAMES } from "./wording";
 
 const INTERVALS = {

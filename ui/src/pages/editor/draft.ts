@@ -11,6 +11,14 @@ export interface Draft {
   check: Keys;
 }
 
+/** The controls for some keys of an object. */
+export interface FieldsProps {
+  fields: FormField[];
+  pointer: string;
+  keys: Keys;
+  onChange: (keys: Keys) => void;
+}
+
 export const isKeys = (value: unknown): value is Keys =>
   typeof value === "object" && value !== null && !Array.isArray(value);
 

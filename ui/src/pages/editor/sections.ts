@@ -24,6 +24,7 @@ const SOURCE_ACCESS = ["targets", "discover", "community_secret", "kubeconfig_se
 const COMMON_EXPECTATION = [
   "status",
   "body_contains",
+  "assert",
   "expect",
   "min_days",
   "min",

@@ -30,6 +30,10 @@ const LABELS: Record<string, string> = {
   body_contains: "Response contains",
   body_regex: "Response matches the pattern",
   equals: "Value at the JSON path",
+  assert: "Assertions",
+  not_contains: "Does not contain",
+  not_equals: "Does not equal",
+  not_matches: "Does not match",
   expect: "Response contains",
   send: "Text to send",
   min_days: "Days of warning before expiry",
@@ -55,6 +59,10 @@ const LABELS: Record<string, string> = {
   for: "Must last for",
   "proxy_auth.username": "Proxy username",
   "proxy_auth.password_secret": "Proxy password secret",
+  "assert.body": "Response body",
+  "assert.equals": "Equals",
+  "assert.json": "JSON path",
+  "assert.metric": "Record as a metric",
   "dns.name": "Name to look up",
   "dns.type": "Record type",
   "dns.expect": "Expected values",
@@ -84,7 +92,7 @@ export const inWords = (key: string): string =>
 
 /** Returns the label of the field at a JSON pointer. An item of a list has the label of the list. */
 export function labelAt(pointer: string): string {
-  const path = pointer.split("/").filter((segment) => !/^\d*$/.test(segment));
+  const path = pointer.split("/").filter((segment) => !/^-?\d*$/.test(segment));
   const key = path.at(-1) ?? "";
   const known = [path.slice(-2).join("."), key].find((name) => Object.hasOwn(LABELS, name));
   return (known && LABELS[known]) || inWords(key);

@@ -11,7 +11,7 @@ import { now } from "../../base/clock";
 import { count } from "../../base/format";
 import { encodeSegment } from "../../base/url";
 import { ConfirmDialog } from "../../components/ConfirmDialog";
-import { TextField } from "../../components/fields";
+import { CheckboxField, TextField } from "../../components/fields";
 import { Age } from "../../components/health";
 import { Badge, Card, Dialog, QueryView, Table } from "../../components/layout";
 import { Snippet } from "../../components/Snippet";
@@ -21,14 +21,14 @@ function UploadDialog({ close }: { close: () => void }) {
   const [file, setFile] = useState<File>();
   const submit = async (field: ReadField) => {
     if (!file) throw new Error("Choose a file.");
-    const { name } = await importTrivyReport(file, field("name") || undefined);
+    const { name } = await importTrivyReport(file, field("complete") !== "", field("name") || undefined);
     showToast({ text: `Imported ${name}. Whatever runs this image is assessed within a minute.` });
     close();
   };
   return (
     <Dialog title="Upload a Trivy report" close={close}>
       <Form action="Upload" submit={submit}>
-        <Snippet name="Command" text="trivy image --format json --list-all-pkgs=false -o report.json IMAGE" />
+        <Snippet name="Command" text="trivy image --format json -o report.json IMAGE" />
         <TextField
           label="Report"
           type="file"
@@ -37,6 +37,7 @@ function UploadDialog({ close }: { close: () => void }) {
           required
           onChange={(event) => setFile(event.target.files?.[0])}
         />
+        <CheckboxField name="complete" label="Close findings: Trivy scanned all packages for critical and high" />
         <TextField
           label="Image (optional)"
           name="name"
@@ -47,10 +48,11 @@ function UploadDialog({ close }: { close: () => void }) {
   );
 }
 
-function describe({ name, scope, expires_at }: FindingImport) {
+function describe({ name, scope, uncovered, expires_at }: FindingImport) {
   return (
     <div className="finding">
-      {name} {scope && <Badge>{scope}</Badge>} {Date.parse(expires_at) <= now() && <Badge>Out of date</Badge>}
+      {name} {scope && <Badge>{scope}</Badge>} {Date.parse(expires_at) <= now() && <Badge>Out of date</Badge>}{" "}
+      {uncovered && <Badge>Partial</Badge>}
     </div>
   );
 }

@@ -8,9 +8,12 @@ import { fieldLabel, RECIPIENT_KEYS, savedText } from "./model";
 /** Optional keys that most users of their kind need. */
 const USUAL_KEYS: Record<string, string[]> = {
   email: ["auth_username", "auth_password"],
+  incidentio: ["alert_source_token"],
   jira: ["http_config.basic_auth.username", "http_config.basic_auth.password", "resolve_transition"],
   twilio: ["mode"],
   ntfy: ["url"],
+  rocketchat: ["api_url", "channel"],
+  webex: ["http_config.authorization.credentials"],
   servicenow: ["http_config.basic_auth.username", "http_config.basic_auth.password"],
 };
 

@@ -69,10 +69,13 @@ export function savedText(settings: object | undefined, { key, input }: Receiver
 
 const KIND_NAMES: Record<string, string> = {
   googlechat: "Google Chat",
+  incidentio: "incident.io",
   msteamsv2: "Microsoft Teams",
   ntfy: "ntfy",
   pagerduty: "PagerDuty",
+  rocketchat: "Rocket.Chat",
   servicenow: "ServiceNow",
+  victorops: "VictorOps",
 };
 
 export const kindName = (kind: string) => KIND_NAMES[kind] ?? capitalize(kind);

@@ -63,6 +63,8 @@ export function describeCheck(check: object, interval: string, agent?: string | 
   const expected = Object.entries(EXPECTATIONS)
     .filter(([key]) => text(all[key]))
     .map(([key, words]) => (key === "status" ? `${words} ${text(all[key])}` : `${words} “${text(all[key])}”`.trim()));
+  const assertions = [keys.assert ?? []].flat().length;
+  if (assertions > 0) expected.push(assertions === 1 ? "1 assertion" : `${assertions} assertions`);
   const servers = kind === "dns" && text(keys.server ?? keys.servers);
   const notes = [servers && `from ${servers}`, `every ${interval}`, expected[0] && `expects ${expected.join(", ")}`];
   return { action: action(kind, keys), target, notes: notes.filter(Boolean) };

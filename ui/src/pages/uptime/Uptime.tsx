@@ -86,6 +86,34 @@ function Totals({ summary, target }: { summary: Summary; target: string }) {
   );
 }
 
+interface ByTypeProps {
+  title: string;
+  totals: Summary["by_type"];
+  nameOf: (type: string) => string;
+}
+
+function ByType({ title, totals, nameOf }: ByTypeProps) {
+  return (
+    <Card title={title}>
+      <Table
+        rows={Object.entries(totals)}
+        id={([type]) => type}
+        emptyText="No resources are monitored."
+        columns={[
+          { name: "Type", cell: ([type]) => nameOf(type) },
+          {
+            name: "Time by health",
+            kind: "wide",
+            cell: ([, { seconds }]) => <HealthBar counts={seconds} show={lasted} />,
+          },
+          { name: "Uptime", kind: "number", cell: ([, sums]) => percent(sums.uptime_percent, 3) },
+          { name: "Coverage", kind: "number", cell: ([, sums]) => percent(sums.coverage_percent) },
+        ]}
+      />
+    </Card>
+  );
+}
+
 function Details({ summary, terms, labels }: { summary: Summary; terms: QueryParams; labels: string }) {
   const { from, to } = rangeOf(summary);
   const isShortened = to - from > MAX_DAYS * DAY;
@@ -102,23 +130,10 @@ function Details({ summary, terms, labels }: { summary: Summary; terms: QueryPar
       <Card title={`Daily uptime (${isShortened ? `last ${MAX_DAYS} days, ` : ""}longest outages first)`}>
         <DayRows ids={ids} terms={terms} />
       </Card>
-      <Card title="Uptime by type">
-        <Table
-          rows={Object.entries(summary.by_type)}
-          id={([type]) => type}
-          emptyText="No resources are monitored."
-          columns={[
-            { name: "Type", cell: ([type]) => capitalize(typeName(type, 2)) },
-            {
-              name: "Time by health",
-              kind: "wide",
-              cell: ([, { seconds }]) => <HealthBar counts={seconds} show={lasted} />,
-            },
-            { name: "Uptime", kind: "number", cell: ([, sums]) => percent(sums.uptime_percent, 3) },
-            { name: "Coverage", kind: "number", cell: ([, sums]) => percent(sums.coverage_percent) },
-          ]}
-        />
-      </Card>
+      <ByType title="Uptime by type" totals={summary.by_type} nameOf={(type) => capitalize(typeName(type, 2))} />
+      {summary.by_infrastructure_type && (
+        <ByType title="Uptime by infrastructure type" totals={summary.by_infrastructure_type} nameOf={(type) => type} />
+      )}
       <Card title="Longest outages">
         <Table
           rows={longest.slice(0, 20)}

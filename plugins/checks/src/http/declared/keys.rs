@@ -8,7 +8,11 @@ use model::{
 use serde_json::{Map, Value, json};
 use url::Url;
 
-use super::{StatusRange, path};
+use super::{
+    StatusRange,
+    assertions::{self, MAX_ASSERTIONS, PATH, PATTERN},
+};
+use crate::http::oauth2;
 
 const METHODS: [&str; 5] = ["GET", "HEAD", "POST", "PUT", "OPTIONS"];
 /// Maximum size of a request body, in bytes.
@@ -27,6 +31,7 @@ pub(super) const KEYS: &[Key] = &[
         "The entry of `secrets:` that holds a bearer token.",
     ),
     Key::new("basic_auth", PASSWORD, "Credentials for the server."),
+    oauth2::KEY,
     Key::new(
         "status",
         ValueType::List(32, &ValueType::Custom(&STATUS)),
@@ -45,6 +50,11 @@ pub(super) const KEYS: &[Key] = &[
         "A JSONPath (RFC 9535) to something that must exist in the JSON body.",
     ),
     Key::new("equals", ValueType::Any, "The value that `json_path` must match."),
+    Key::new(
+        "assert",
+        ValueType::List(MAX_ASSERTIONS, &ValueType::Object(assertions::KEYS)),
+        "Assertions that must all hold, each on the `body`, a `header` or a `json` value.",
+    ),
     Key::new(
         "follow_redirects",
         ValueType::Integer(0, 20),
@@ -121,23 +131,6 @@ const STATUS: CustomType = CustomType {
     },
 };
 
-const PATTERN: CustomType = CustomType {
-    read: |value| {
-        let pattern = text(1_000)(value)?;
-        let compiled = regex::RegexBuilder::new(&pattern).size_limit(1 << 20).build();
-        compiled.map(|_| pattern.into()).map_err(|error| format!("is not a valid pattern: {error}"))
-    },
-    schema: || json!({"type": "string", "minLength": 1, "maxLength": 1_000}),
-};
-
-const PATH: CustomType = CustomType {
-    read: |value| {
-        let written = text(500)(value)?;
-        path::parse(&written).map(|_| written.into())
-    },
-    schema: || json!({"type": "string", "minLength": 1, "maxLength": 500}),
-};
-
 const PROXY: CustomType = CustomType {
     read: |value| {
         let text = text(300)(value)?;
@@ -182,7 +175,8 @@ pub(super) fn validate(document: &Map<String, Value>, found: &mut KeyProblems) {
     if has("basic_auth") && has_token {
         found.add("basic_auth", "set this or a bearer token, not both");
     }
-    authorization(document, has("basic_auth") || has_token, found);
+    oauth2::validate(document, found);
+    authorization(document, has("basic_auth") || has_token || has("oauth2"), found);
     if has("proxy_auth") && !has("proxy_url") {
         found.add("proxy_auth", "is only used with a proxy; set `proxy_url`, too");
     }

@@ -184,6 +184,10 @@ fn setting_that_never_works_gets_a_warning_at_its_key() {
         (json!({"url": site, "headers": {"Connection": "close"}}), "headers/Connection"),
         (json!({"url": site, "method": "HEAD", "body_contains": "ok"}), "body_contains"),
         (json!({"url": site, "method": "HEAD", "json_path": "$.a"}), "json_path"),
+        (
+            json!({"url": site, "method": "HEAD", "assert": [{"header": "Age", "below": 9}, {"body": {"not_contains": "a"}}]}),
+            "assert/1",
+        ),
         (json!({"url": site, "status": [204], "body_regex": "ok"}), "body_regex"),
         (json!({"url": site, "status": [301, 302], "follow_redirects": 3}), "status"),
         (json!({"url": site, "status": ["100-199"]}), "status"),

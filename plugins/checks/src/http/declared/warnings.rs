@@ -57,20 +57,22 @@ fn headers(check: &HttpCheck, found: &mut KeyProblems) {
 
 /// Warns about body assertions when the response cannot have a body.
 fn body(check: &HttpCheck, found: &mut KeyProblems) {
-    let is_set = [
-        ("body_contains", check.body_contains.is_some()),
-        ("body_regex", check.body_regex.is_some()),
-        ("json_path", check.json_path.is_some()),
-    ];
-    let reason = if check.method == "HEAD" {
-        "never passes: a response to HEAD has no body; use GET"
+    let cause = if check.method == "HEAD" {
+        "a response to HEAD has no body; use GET"
     } else if only(&check.status, &WITHOUT_BODY) {
-        "never passes: a response with this `status` has no body"
+        "a response with this `status` has no body"
     } else {
         return;
     };
-    for (key, _) in is_set.into_iter().filter(|(_, is_set)| *is_set) {
-        found.add(key, reason);
+    let (shorthands, listed): (Vec<_>, Vec<_>) =
+        check.assertions.iter().partition(|assertion| assertion.shorthand.is_some());
+    for key in shorthands.iter().filter_map(|assertion| assertion.shorthand) {
+        found.add(key, format!("never passes: {cause}"));
+    }
+    for (index, assertion) in listed.iter().enumerate() {
+        if assertion.header.is_none() {
+            found.add(&format!("assert/{index}"), format!("has nothing to check: {cause}"));
+        }
     }
 }
 

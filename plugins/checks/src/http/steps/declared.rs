@@ -18,6 +18,7 @@ use crate::http::{HttpCheck, http_key};
 
 const METHODS: &[&str] = &["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"];
 
+/// A step has no `assert`: an agent of version 0.4.0 rejects unknown keys only at the top level, and would ignore it.
 const STEP: &[Key] = &[
     Key::new("name", ValueType::Text(40), "The step's name in failure reasons."),
     Key::new("url", ValueType::Url, "An http or https URL; its path and query can use variables.")

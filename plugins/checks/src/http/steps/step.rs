@@ -15,7 +15,9 @@ use super::{
     declared::StepKeys,
     variables::{Escape, Values, substitute, used_in},
 };
-use crate::http::{CookieJar, HttpProbe, HttpResponse, Measurements, Prepared, body, reasons};
+use crate::http::{
+    CookieJar, HttpProbe, HttpResponse, Measurements, Prepared, assertion, body, reasons,
+};
 
 /// Shorter captured values, such as row numbers, stay in reasons: they would also match ports and statuses.
 const MIN_TOKEN_BYTES: usize = 8;
@@ -143,8 +145,18 @@ impl Step {
     ) -> Result<Values, ProbeError> {
         let (threads, headers) = (&self.http.body_threads, response.headers().clone());
         let content = body::read(response, budget).await?;
-        if !self.http.plan.checks.is_empty() {
-            body::evaluate(&self.http.plan.checks, content.clone(), threads, budget).await?;
+        let assertions = &self.http.plan.assertions;
+        if !assertions.is_empty() {
+            let no_metrics = &mut Vec::new();
+            assertion::evaluate(
+                assertions,
+                headers.clone(),
+                content.clone(),
+                threads,
+                budget,
+                no_metrics,
+            )
+            .await?;
         }
         body::on_thread(&self.captures, threads, budget, move |captures, until| {
             let content = content.decompress()?;

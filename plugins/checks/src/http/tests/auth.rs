@@ -1,6 +1,12 @@
-//! Tests of basic authentication and proxies.
+//! Tests of basic authentication, OAuth 2.0 and proxies.
 
-use std::net::SocketAddr;
+use std::{
+    net::SocketAddr,
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering::SeqCst},
+    },
+};
 
 use model::Miss;
 use serde_json::json;
@@ -109,4 +115,57 @@ async fn proxy_error_is_never_a_failure_of_the_target() {
     let cut_off = serve_response("HTTP/1.1 502 Bad Gateway\r\n\r\n").await;
     let found = reason(run_check(through(cut_off)).await);
     assert_eq!(found, "the proxy cannot reach shop.example:443: status 502");
+}
+
+fn oauth2(issuer: SocketAddr, secret: &tempfile::NamedTempFile) -> serde_json::Value {
+    let token_url = format!("http://{issuer}/token");
+    json!({"oauth2": {"token_url": token_url, "client_id": "me", "client_secret_file": secret.path()}})
+}
+
+#[tokio::test]
+async fn a_rejected_oauth2_token_is_replaced_within_the_run() {
+    let issued = Arc::new(AtomicUsize::new(0));
+    let issuer = serve(move |mut stream| {
+        let issued = Arc::clone(&issued);
+        async move {
+            assert!(read_head(&mut stream).await.contains(KNOWN[1]));
+            let body = json!({"access_token": format!("t{}", issued.fetch_add(1, SeqCst))});
+            let response = format!("HTTP/1.1 200 OK\r\nConnection: close\r\n\r\n{body}");
+            stream.write_all(response.as_bytes()).await.ok();
+            stream.shutdown().await.ok();
+            // Closing with the request's body unread would reset the connection.
+            tokio::io::copy(&mut stream, &mut tokio::io::sink()).await.ok();
+        }
+    })
+    .await;
+    let target = serve(|mut stream| async move {
+        let head = read_head(&mut stream).await;
+        let status = if head.contains("authorization: Bearer t0\r\n") {
+            "401 Unauthorized"
+        } else if head.contains("authorization: Bearer t2\r\n") {
+            "403 Forbidden"
+        } else {
+            assert!(head.contains("authorization: Bearer t"));
+            "204 No Content"
+        };
+        let response = format!("HTTP/1.1 {status}\r\nContent-Length: 0\r\n\r\n");
+        stream.write_all(response.as_bytes()).await.ok();
+    })
+    .await;
+    let secret = password("secret\n");
+    for _ in 0..2 {
+        assert_passed(&run_check(check(target, oauth2(issuer, &secret))).await);
+    }
+}
+
+#[tokio::test]
+async fn a_token_endpoints_failure_is_never_a_failure_of_the_target() {
+    let target = serve_response("HTTP/1.1 204 No Content\r\n\r\n").await;
+    let failing = serve_response("HTTP/1.1 500 Oops\r\nContent-Length: 0\r\n\r\n").await;
+    let secret = password("secret");
+    for issuer in [failing, closed_port().await] {
+        let (why, detail) = miss(run_check(check(target, oauth2(issuer, &secret))).await);
+        assert_eq!(why, Miss::Secret);
+        assert!(detail.starts_with("oauth2: cannot get a token"), "{detail}");
+    }
 }

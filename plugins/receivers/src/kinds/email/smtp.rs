@@ -1,6 +1,6 @@
 //! One SMTP transaction, in which the server accepts or rejects each recipient separately (RFC 5321, section 3.3).
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use alerts::Outcome;
 use base64::{Engine, engine::general_purpose::STANDARD};
@@ -10,12 +10,13 @@ use client::{
     error::{attempt_of, with_blame},
     scrub::Redactor,
 };
+use endpoint::Token;
 use lettre::{
     Address, Message,
     transport::smtp::{
         self,
         authentication::{Credentials, Mechanism},
-        client::{AsyncSmtpConnection, CertificateStore, Identity, TlsParameters},
+        client::{AsyncSmtpConnection, CertificateStore, Identity, TlsParameters, TlsVersion},
         commands::{Data, Mail, Rcpt},
         extension::{ClientId, Extension, MailBodyParameter, MailParameter},
     },
@@ -25,8 +26,8 @@ use tracing::warn;
 
 use super::BoxError;
 use crate::{
-    Policy, RenderedMessage, http::Tls, message::truncate, receipt::ServiceReceipt,
-    setting::Setting,
+    Policy, RenderedMessage, http::Tls, message::truncate, oauth2::TokenSource,
+    receipt::ServiceReceipt, setting::Setting,
 };
 
 /// A mail and the server settings, owned so that retries can outlive the notification.
@@ -43,6 +44,7 @@ pub(super) struct Delivery {
     require_tls: bool,
     /// Identity, user name and password.
     login: [SecretString; 3],
+    tokens: Option<TokenSource>,
 }
 
 impl Delivery {
@@ -66,6 +68,7 @@ impl Delivery {
             require_tls: rendered_message.value("require_tls") == true,
             login: ["auth_identity", "auth_username", "auth_password"]
                 .map(|key| rendered_message.text(key).into()),
+            tokens: token_source(rendered_message),
         }
     }
 
@@ -157,6 +160,10 @@ impl Delivery {
     }
 
     async fn connect(&self) -> Result<AsyncSmtpConnection, Outcome> {
+        let token = match &self.tokens {
+            Some(tokens) => Some(tokens.token(self.timeout / 2).await?),
+            None => None,
+        };
         let (host, port) = self.smarthost.rsplit_once(':').unwrap_or_default();
         let tls = || {
             self.tls(host.trim_matches(['[', ']']))
@@ -200,7 +207,7 @@ impl Delivery {
         if connection.is_encrypted() {
             self.verify(&connection, host).map_err(|reason| Outcome::NotSent(reason, None))?;
         }
-        self.authenticate(&mut connection, host).await?;
+        self.authenticate(&mut connection, host, token.as_ref()).await?;
         Ok(connection)
     }
 
@@ -214,16 +221,28 @@ impl Delivery {
         &self,
         connection: &mut AsyncSmtpConnection,
         host: &str,
+        token: Option<&Token>,
     ) -> Result<(), Outcome> {
         let [_, user, password] = self.login.each_ref().map(SecretString::expose);
-        let offered =
-            connection.server_info().get_auth_mechanism(&[Mechanism::Plain, Mechanism::Login]);
+        let known = [Mechanism::Xoauth2, Mechanism::Plain, Mechanism::Login];
+        let usable = if token.is_some() { &known[..] } else { &known[1..] };
+        let offered = connection.server_info().get_auth_mechanism(usable);
         // A relay without AUTH may share `global` with a server that needs it.
         let Some(mechanism) = offered.filter(|_| !user.is_empty()) else { return Ok(()) };
         if !connection.is_encrypted() && !["localhost", "127.0.0.1", "[::1]"].contains(&host) {
             return Err(Outcome::Refused(
                 "a password is not sent without TLS; set require_tls to true".to_owned(),
             ));
+        }
+        if let Some((tokens, token)) = self.tokens.as_ref().zip(token) {
+            if mechanism == Mechanism::Xoauth2 {
+                let result = self.xoauth2(connection, token.value.expose()).await;
+                return result.map_err(|outcome| tokens.after_failure(token, outcome));
+            }
+            if password.is_empty() {
+                let reason = "the mail server does not offer XOAUTH2; set auth_password";
+                return Err(Outcome::Refused(reason.to_owned()));
+            }
         }
         let response = if mechanism == Mechanism::Plain {
             // lettre cannot send the authorization identity (RFC 4616).
@@ -237,11 +256,38 @@ impl Delivery {
         response.map(drop).map_err(|reason| self.failed(&reason))
     }
 
+    /// lettre's implementation would hide the server's reason for a rejection.
+    async fn xoauth2(
+        &self,
+        connection: &mut AsyncSmtpConnection,
+        token: &str,
+    ) -> Result<(), Outcome> {
+        let user = self.login[1].expose();
+        let message = STANDARD.encode(format!("user={user}\x01auth=Bearer {token}\x01\x01"));
+        let mut response = connection.command(format!("AUTH XOAUTH2 {message}\r\n")).await;
+        // Gmail sends an error as a challenge, and its status after an empty line.
+        if response.as_ref().is_ok_and(|reply| reply.has_code(334)) {
+            response = connection.command("\r\n").await;
+        }
+        let mut redactor = Redactor::of_secret(token);
+        redactor.add(&message);
+        response.map(drop).map_err(|reason| match self.failed(&reason) {
+            Outcome::Refused(text) => Outcome::Refused(redactor.redact(&text)),
+            Outcome::NotSent(text, delay) => Outcome::NotSent(redactor.redact(&text), delay),
+            other => other,
+        })
+    }
+
     fn tls(&self, host: &str) -> Result<TlsParameters, BoxError> {
-        let [_, certificate, key] = self.tls.read_pems()?;
+        let pems = self.tls.read_pems()?;
+        let options = self.tls.options(&pems);
+        let [_, certificate, key] = pems;
+        let oldest = if options.no_tls12 { TlsVersion::Tlsv13 } else { TlsVersion::Tlsv12 };
+        let name = options.server_name.unwrap_or_else(|| host.to_owned());
         // lettre would verify the chain by the local clock, so `Self::verify` does that. lettre still verifies the name,
         // and that the server holds the certificate's key.
-        let mut builder = TlsParameters::builder(host.to_owned())
+        let mut builder = TlsParameters::builder(name)
+            .set_min_tls_version(oldest)
             .certificate_store(CertificateStore::None)
             .dangerous_accept_invalid_certs(true);
         if let Some((certificate, key)) = certificate.zip(key) {
@@ -273,4 +319,16 @@ impl Delivery {
             Outcome::NotSent(with_blame(self.describe(reason), attempt), None)
         }
     }
+}
+
+/// Returns the integration's `oauth2`, or that of `global` unless the integration has its own password.
+fn token_source(message: &RenderedMessage) -> Option<TokenSource> {
+    let Some(Setting::OAuth2(oauth2)) = message.integration.settings.get("oauth2") else {
+        return None;
+    };
+    let is_own = message.is_own("oauth2");
+    let is_used =
+        (is_own || !message.is_own("auth_password")) && !message.text("auth_username").is_empty();
+    let policy = message.policy.clone().filter(|_| is_own);
+    is_used.then(|| TokenSource { oauth2: Arc::clone(oauth2), policy })
 }

@@ -4,7 +4,7 @@ use model::hexadecimal;
 use serde_json::{Map, Value, json};
 use sha2::{Digest, Sha256};
 
-use crate::{RenderedMessage, kinds::truncate_utf16};
+use crate::{RenderedMessage, kinds::truncate_utf16, markup::escape_wiki};
 
 /// Jira's limit for a summary or a label.
 const MAX_LINE_CHARACTERS: usize = 255;
@@ -78,7 +78,9 @@ fn labels(message: &RenderedMessage) -> Vec<String> {
 fn description(message: &RenderedMessage, text: &str, is_v3: bool) -> Value {
     let with_notices = message.notices(true) + text;
     if !is_v3 {
-        return truncate_utf16(&with_notices, MAX_DESCRIPTION_CHARACTERS).into();
+        let is_plain = message.is_plain("description");
+        let markup = if is_plain { escape_wiki(&with_notices) } else { with_notices };
+        return truncate_utf16(&markup, MAX_DESCRIPTION_CHARACTERS).into();
     }
     let written = serde_json::from_str::<Value>(text).ok().filter(|json| json["type"] == "doc");
     written.unwrap_or_else(|| document(&with_notices))

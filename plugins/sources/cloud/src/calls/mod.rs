@@ -7,7 +7,7 @@ mod limiter;
 use std::{
     collections::HashMap,
     sync::{
-        Arc,
+        Arc, OnceLock,
         atomic::{AtomicBool, AtomicU64, Ordering::Relaxed},
     },
     time::Duration,
@@ -17,7 +17,11 @@ use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 
 use self::limiter::Limiter;
-use crate::{CallError, ErrorClass, token_cache};
+use crate::{
+    CallError, ErrorClass,
+    responses::{self, Recorder},
+    token_cache,
+};
 
 const MAX_ATTEMPTS: u32 = 3;
 const INITIAL_BACKOFF: Duration = Duration::from_millis(400);
@@ -47,6 +51,8 @@ pub(crate) struct CallLimits {
     services: Mutex<HashMap<String, Arc<Limiter>>>,
     /// True in a dry run, which makes no billable calls.
     pub(crate) is_dry_run: AtomicBool,
+    /// Set in a dry run that saves its responses.
+    pub(crate) recorder: OnceLock<Arc<Recorder>>,
     pub(crate) total: AtomicU64,
     pub(crate) throttled: AtomicU64,
     pub(crate) denied: AtomicU64,
@@ -68,7 +74,16 @@ impl CallLimits {
     pub(crate) fn new(per_second: f64) -> Arc<Self> {
         let [total, throttled, denied, failed] = Default::default();
         let (all, services) = (Limiter::new(per_second), Mutex::default());
-        Arc::new(Self { all, services, is_dry_run: false.into(), total, throttled, denied, failed })
+        Arc::new(Self {
+            all,
+            services,
+            is_dry_run: false.into(),
+            recorder: OnceLock::new(),
+            total,
+            throttled,
+            denied,
+            failed,
+        })
     }
 
     pub(crate) fn caller(self: &Arc<Self>, account: &str, region: &str) -> Caller {
@@ -126,7 +141,8 @@ impl Caller {
             self.limits.all.acquire().await;
             self.limits.total.fetch_add(1, Relaxed);
             let began = Instant::now();
-            let error = match Box::pin(attempt()).await {
+            let recorder = self.limits.recorder.get().cloned();
+            let error = match responses::with_recorder(recorder, Box::pin(attempt())).await {
                 Ok(response) => {
                     limiter.on_success();
                     self.successful_calls.fetch_add(1, Relaxed);

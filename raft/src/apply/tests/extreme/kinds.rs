@@ -3,7 +3,7 @@
 use crate::command::Command;
 
 /// Number of command kinds. Add new ones to [`super::Any::command`] too.
-pub(super) const KINDS: u8 = 53;
+pub(super) const KINDS: u8 = 54;
 
 pub(super) fn kind(command: &Command) -> u8 {
     match command {
@@ -60,5 +60,6 @@ pub(super) fn kind(command: &Command) -> u8 {
         Command::CoverViews(_) => 50,
         Command::DeclareMaintenance(_) => 51,
         Command::Adjust(_) => 52,
+        Command::ReportMessage(..) => 53,
     }
 }

@@ -19,7 +19,7 @@ pub(crate) struct Failover<'a> {
 }
 
 /// The kind of entry that has the discoveries.
-#[derive(Clone, Copy, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) enum Owner {
     /// In another version of the job, an index may mean another discovery.
     Job {
@@ -99,6 +99,7 @@ impl Outbound for DiscoveryRequest {
                 shared_address(&cluster.server.url)
             }
             Discovery::Kubernetes(_) => Some("the Kubernetes API".to_owned()),
+            Discovery::Consul(catalog) => shared_address(&catalog.server.url),
             Discovery::Cloud(_) => Some("the EC2 API".to_owned()),
         }
     }

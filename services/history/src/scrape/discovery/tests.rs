@@ -56,3 +56,22 @@ async fn http_discovery_obeys_its_interval_and_keeps_its_targets_if_the_server_f
     found.refresh("j", &discoveries, None).await;
     assert_eq!(found.targets().count(), 0);
 }
+
+#[tokio::test]
+async fn a_changed_job_retains_the_targets_of_a_failing_server_that_it_still_uses() {
+    let body = Arc::new(Mutex::new(Value::Null));
+    let served = Arc::clone(&body);
+    let (url, _) = serve(move |_| served.lock().clone());
+    let version = |path: &str| job(json!({"http_sd_configs": [{"url": format!("{url}/{path}")}]}));
+    for (path, expected) in [("sd", 1), ("other", 0)] {
+        let (old, new) = (version("sd"), version(path));
+        *body.lock() = json!([{"targets": ["a:1"]}]);
+        let mut found = Discovered::default();
+        found.refresh("j", &old.discoveries, None).await;
+        *body.lock() = Value::Null;
+        let mut found = found.carry_over(&old, &new);
+        found.refresh("j", &new.discoveries, None).await;
+        assert!(found.error().is_some());
+        assert_eq!(found.targets().count(), expected, "{path}");
+    }
+}

@@ -16,6 +16,7 @@ type Row = (&'static str, &'static str, &'static str);
 const IGNORED: &[Row] = &[
     ("rule_files", "runtime", "it tunes the Go runtime"),
     ("rule_files", "tracing", "no traces are exported"),
+    ("rule_files", "remote_read", "copy older samples with `bellwether history import`"),
     ("scrape_interval", "query_log_file", "queries are not logged"),
     ("scrape_interval", "scrape_failure_log_file", "failed scrapes are in the node's log"),
     ("scrape_interval", "keep_dropped_targets", "dropped targets are not listed"),
@@ -33,7 +34,7 @@ const IGNORED: &[Row] = &[
     (
         "sample_age_limit",
         "capacity min_shards max_shards max_samples_per_send batch_send_deadline min_backoff \
-         max_backoff retry_on_http_429",
+         max_backoff max_retries retry_on_http_429",
         "samples are queued on disk, up to `history.queue`, and failed requests are retried",
     ),
     ("path_prefix", "api_version", "alerts are sent to version 2 of the API"),
@@ -41,15 +42,13 @@ const IGNORED: &[Row] = &[
 
 /// Keys that change results, and are not supported.
 const UNSUPPORTED: &[Row] = &[
-    ("rule_files", "remote_read", "to serve all queries from that server, set `history.read_url`"),
     ("scrape_interval", "convert_classic_histograms_to_nhcb", "classic histograms stay classic"),
-    ("job_name", "scrape_classic_histograms", "use `always_scrape_classic_histograms`"),
     ("tls_config", "sigv4 azuread google_iam", "send the requests through a signing proxy"),
     ("api_server", "kubeconfig_file", "set `api_server`, `authorization` and `tls_config`"),
     ("namespace", "deployment job cronjob", "use `__meta_kubernetes_pod_controller_name`"),
     ("password_file", "username_ref password_ref", "use a file"),
     ("credentials_file", "credentials_ref", "use a file"),
-    ("client_id", "client_secret_ref", "use a file"),
+    ("client_id", "client_secret_ref client_certificate_key_ref", "use a file"),
     (
         "client_id",
         "grant_type client_certificate_key client_certificate_key_file client_certificate_key_id \
@@ -67,18 +66,15 @@ const UNSUPPORTED: &[Row] = &[
         "proxy_url no_proxy proxy_connect_header proxy_from_environment tls_config",
         "requests to AWS use the node's HTTPS_PROXY and the system's CA certificates",
     ),
-    (
-        "static_configs",
-        "aws_sd_configs azure_sd_configs consul_sd_configs digitalocean_sd_configs \
-         docker_sd_configs dockerswarm_sd_configs eureka_sd_configs gce_sd_configs \
-         hetzner_sd_configs ionos_sd_configs kuma_sd_configs lightsail_sd_configs \
-         linode_sd_configs marathon_sd_configs nerve_sd_configs nomad_sd_configs \
-         openstack_sd_configs outscale_sd_configs ovhcloud_sd_configs puppetdb_sd_configs \
-         scaleway_sd_configs serverset_sd_configs stackit_sd_configs triton_sd_configs \
-         uyuni_sd_configs vultr_sd_configs",
-        "list these targets with `file_sd_configs`, `http_sd_configs` or `dns_sd_configs`",
-    ),
 ];
+
+/// Keys of Prometheus 2, with their present names.
+const RENAMED: &[(&str, &str)] =
+    &[("scrape_classic_histograms", "always_scrape_classic_histograms")];
+
+const OTHER_DISCOVERY: &str = "add a source for these targets and select them with \
+    `resource_sd_configs`, or list them with `file_sd_configs`, `http_sd_configs` or `dns_sd_configs`";
+const RECENT_READS: &str = "to serve all queries from that server, set `history.read_url`";
 
 /// Undeclared keys with the value that describes what happens here anyway.
 const IMPLIED: &[(&str, &str)] = &[
@@ -96,6 +92,13 @@ const IMPLIED: &[(&str, &str)] = &[
 /// Adapts a mapping. Keys that Prometheus does not have either are left for the decoder to report.
 pub(super) fn adapt(keys: &[Key], value: &mut Value, pointer: &str, problems: &Problems) {
     let Some(map) = value.as_object_mut() else { return };
+    for (old, new) in RENAMED {
+        if keys.iter().any(|key| key.name == *new)
+            && let Some(written) = map.remove(*old)
+        {
+            map.entry(*new).or_insert(written);
+        }
+    }
     map.retain(|name, value| {
         let at = child(pointer, name);
         match keys.iter().find(|key| key.name == name) {
@@ -128,6 +131,13 @@ fn adapt_value(
         ValueType::Duration(..) | ValueType::Size(..) | ValueType::Integer(..) => {
             return !is_unset(value);
         }
+        ValueType::OneOf(_, choices) => {
+            let written = value.as_str().unwrap_or_default();
+            match choices.iter().find(|choice| choice.eq_ignore_ascii_case(written)) {
+                Some(choice) => *value = (*choice).into(),
+                None => return *value != "",
+            }
+        }
         ValueType::Text(_) if value.is_number() || value.is_boolean() => {
             *value = value.to_string().into();
         }
@@ -158,6 +168,19 @@ fn is_unset(value: &Value) -> bool {
     }
 }
 
+/// Returns the advice for the unsupported keys that a row cannot describe.
+fn unsupported_use(keys: &[Key], name: &str, value: &Value) -> Option<&'static str> {
+    if name.ends_with("_sd_configs") && keys.iter().any(|key| key.name == "static_configs") {
+        return Some(OTHER_DISCOVERY);
+    }
+    // Without `read_recent`, Prometheus reads only the time before its own samples.
+    let reads_recent = |endpoint: &Value| {
+        let written = model::decode::word(&endpoint["read_recent"]).unwrap_or_default();
+        yaml_1_1_boolean(&written) == Some(true)
+    };
+    (name == "remote_read" && value.as_array()?.iter().any(reads_recent)).then_some(RECENT_READS)
+}
+
 /// Reports an undeclared key. Returns false if it is not known.
 fn report(keys: &[Key], name: &str, value: &Value, at: &str, problems: &Problems) -> bool {
     let find = |rows: &[Row]| {
@@ -170,11 +193,12 @@ fn report(keys: &[Key], name: &str, value: &Value, at: &str, problems: &Problems
     if IMPLIED.iter().any(|(key, implied)| *key == name && *implied == written) {
         return true;
     }
-    match (find(IGNORED), find(UNSUPPORTED)) {
+    let unsupported = find(UNSUPPORTED).or_else(|| unsupported_use(keys, name, value));
+    match (find(IGNORED), unsupported) {
         (None, None) if IMPLIED.iter().all(|(key, _)| *key != name) => return false,
         (None, None) => problems.report(at, format!("`{name}` is not supported; remove it")),
         _ if is_unset(value) => {}
-        (Some(reason), _) => problems.warn(at, format!("`{name}` has no effect: {reason}")),
+        (Some(reason), None) => problems.warn(at, format!("`{name}` has no effect: {reason}")),
         (_, Some(advice)) => problems.report(at, format!("`{name}` is not supported; {advice}")),
     }
     true

@@ -94,7 +94,10 @@ impl Kubernetes {
         for _ in 0..MAX_PAGES {
             let mut page = match &self.api {
                 Some(api) => api.get(&next[url::Position::BeforePath..]).await?,
-                None => get_json(self.server.request(Method::GET, next).await?).await?,
+                None => {
+                    let request = self.server.request(Method::GET, next).await?;
+                    get_json(&self.server, request).await?
+                }
             };
             if !text(&page["kind"]).ends_with("List") {
                 return Err("the response is not a list of Kubernetes objects".to_owned());
