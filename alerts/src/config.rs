@@ -72,6 +72,24 @@ impl Channel {
     }
 }
 
+/// Formats a [`Channel::name`] for people: `ops/slack[0]` as `ops via slack`, and `ops/slack[1]` as `ops via slack 2`.
+/// Any other name, such as that of a receiver, stays as it is.
+#[must_use]
+pub fn channel_title(name: &str) -> String {
+    let title = || {
+        let (receiver, integration) = name.rsplit_once('/')?;
+        let (kind, rest) = integration.split_once('[')?;
+        let (index, suffix) = rest.split_once(']')?;
+        // Only a retired integration has a suffix, with a digest that makes its name unique.
+        let note = if suffix.is_empty() { "" } else { " (removed)" };
+        Some(match index.parse::<u32>().ok()? {
+            0 => format!("{receiver} via {kind}{note}"),
+            index => format!("{receiver} via {kind} {}{note}", u64::from(index) + 1),
+        })
+    };
+    title().unwrap_or_else(|| name.to_owned())
+}
+
 /// A point in time on both the log clock and the wall clock.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Now {

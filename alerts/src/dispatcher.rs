@@ -14,6 +14,7 @@ mod group;
 mod identity;
 mod incidents;
 mod inhibit;
+mod link;
 mod mute;
 mod notification;
 mod preview;
@@ -48,6 +49,7 @@ pub use follow_up::{
 };
 pub use group::{Group, digest};
 pub use inhibit::Inhibitors;
+pub use link::LinkedGroup;
 pub use mute::Muter;
 pub use notification::{Notification, Outcome, Receipt};
 pub use preview::{Preview, PreviewReceiver, PreviewRoute, PreviewStep, Previewer};

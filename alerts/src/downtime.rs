@@ -95,7 +95,7 @@ impl Downtime {
 
     /// Names the window and its end, if there is more to say than [`Self::describe`] does.
     pub(crate) fn details(&self, reader: Reader<'_>) -> Option<String> {
-        let end = self.end()?;
+        let end = self.end()?.readable();
         Some(match self.window.as_ref().filter(|_| self.grace_until.is_none()) {
             Some(window) if reader.scope.contains(&window.scope) => {
                 format!("the window {} lasts until {end}", window.name)

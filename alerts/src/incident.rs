@@ -3,6 +3,7 @@
 mod notes;
 mod redact;
 mod report;
+mod sources;
 mod statistics;
 mod teams;
 mod timeline;
@@ -17,7 +18,8 @@ use crate::{
 };
 pub use notes::Note;
 pub use report::Findings;
-pub use statistics::{CauseStatistics, Statistics, TeamStatistics};
+pub use sources::AlertSource;
+pub use statistics::{CauseStatistics, SourceStatistics, Statistics, TeamStatistics};
 pub use teams::TeamLabels;
 pub use timeline::{AlertChange, TimelineEntry, TimelineEvent};
 
@@ -86,6 +88,10 @@ pub struct Incident {
     pub split_by: BTreeSet<String>,
     /// Number of delivered firing notifications, by the start of their quarter of an hour.
     pub pages: Vec<(WallTime, u64)>,
+    /// The faults and rules behind its alerts, each with the number of those notifications that were about it. Version
+    /// 0.4.0 does not store this.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub sources: Vec<(AlertSource, u64)>,
     /// The person who is responsible for it.
     pub assignee: Option<String>,
     /// Notes in chronological order.
@@ -154,6 +160,7 @@ impl Incident {
     }
 
     pub(crate) fn join(&mut self, fingerprint: Fingerprint, alert: &Alert, now: Now) {
+        self.count_for_sources(AlertSource::of(alert), 0);
         if self.ended.take().is_some() {
             self.taken_by = None;
             // The former title describes a fault that has ended.

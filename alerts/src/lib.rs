@@ -41,10 +41,10 @@ mod unconfirmed;
 pub use alert::{
     Alert, COPY_FOR, DesiredAlert, HEALTH_ALERT_NAME, Level, Outage, PostedAlert, resource_subject,
 };
-pub use config::{Channel, ChannelKey, DispatchConfig, Now};
+pub use config::{Channel, ChannelKey, DispatchConfig, Now, channel_title};
 pub use dispatcher::{
     Acknowledgement, Changes, Delay, Dispatcher, Explanation, Group, Inhibitors, LeaderRequest,
-    MAX_ALERTS, MAX_INCIDENTS, Muter, Notification, OutageFaults, Outcome, Preview,
+    LinkedGroup, MAX_ALERTS, MAX_INCIDENTS, Muter, Notification, OutageFaults, Outcome, Preview,
     PreviewReceiver, PreviewRoute, PreviewStep, Previewer, Receipt, Recipient, describe_ending,
     digest, records,
 };
@@ -58,8 +58,8 @@ pub use escalation::{
     UserDuties,
 };
 pub use incident::{
-    AlertChange, CauseStatistics, Findings, Incident, IncidentAlert, Note, Statistics, TeamLabels,
-    TeamStatistics, TimelineEntry, TimelineEvent,
+    AlertChange, AlertSource, CauseStatistics, Findings, Incident, IncidentAlert, Note,
+    SourceStatistics, Statistics, TeamLabels, TeamStatistics, TimelineEntry, TimelineEvent,
 };
 pub use inheritance::{
     Routable, RoutingLabels, inherited_by_health_alert, inherited_by_rule_alert,

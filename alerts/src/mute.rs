@@ -203,7 +203,8 @@ impl NamedAlert {
 
 impl NamedSilence {
     fn render(&self, reader: Reader<'_>) -> String {
-        let Self { id, by, until, comment, .. } = self;
+        let Self { id, by, comment, .. } = self;
+        let until = self.until.readable();
         match reader.sees_silence(id) {
             Some(true) => {
                 let separator = if comment.is_empty() { "" } else { "; " };

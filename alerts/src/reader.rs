@@ -2,7 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{DispatchConfig, Dispatcher, Fingerprint, HIDDEN_RESOURCE, Scope, replace_words};
+use crate::{
+    DispatchConfig, Dispatcher, Fingerprint, HIDDEN_RESOURCE, Scope, channel_title, replace_words,
+};
 
 /// The text that replaces the name of a receiver outside a reader's scope.
 pub(crate) const HIDDEN_RECEIVER: &str = "a receiver of another team";
@@ -68,8 +70,12 @@ impl<'a> Reader<'a> {
         self.scope.contains(scope) || scope.contains(self.scope)
     }
 
-    pub(crate) fn receiver(self, receiver: &NamedReceiver) -> &str {
-        if self.knows_receiver(&receiver.scope) { &receiver.name } else { HIDDEN_RECEIVER }
+    pub(crate) fn receiver(self, receiver: &NamedReceiver) -> String {
+        if self.knows_receiver(&receiver.scope) {
+            channel_title(&receiver.name)
+        } else {
+            HIDDEN_RECEIVER.to_owned()
+        }
     }
 
     /// Returns `: ERROR`, or nothing. An error can quote the receiver's address, so only its owner gets it.

@@ -170,8 +170,14 @@ fn time(text: Option<&str>) -> Result<Option<WallTime>, String> {
         .transpose()
 }
 
-/// Builds an HTML page whose content security policy forbids scripts and external resources.
+/// Builds a plain HTML page below a heading.
 pub(crate) fn html(title: &str, body: &str) -> Response {
+    let start = include_str!("alerting/page.html").replace("{title}", &escape_html(title));
+    html_document(format!("{start}{body}</main></body></html>\n"))
+}
+
+/// Serves a document with a content security policy that forbids scripts and external resources.
+fn html_document(document: String) -> Response {
     let headers = [
         ("content-type", "text/html; charset=utf-8"),
         (
@@ -181,9 +187,5 @@ pub(crate) fn html(title: &str, body: &str) -> Response {
         ("referrer-policy", "same-origin"),
         ("cache-control", "no-store"),
     ];
-    let page = include_str!("alerting/page.html")
-        .split("{title}")
-        .collect::<Vec<_>>()
-        .join(&escape_html(title));
-    (headers, format!("{page}{body}</main></body></html>\n")).into_response()
+    (headers, document).into_response()
 }

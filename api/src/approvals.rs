@@ -141,6 +141,7 @@ pub(crate) async fn delete_obsolete(api: &ApiState) -> Result<(), ApiError> {
 
 fn approval_required(approval: &Approval) -> ApiError {
     let Approval { id, summary, expires_at, .. } = approval;
+    let expires_at = expires_at.readable();
     let detail = format!(
         "approval {id} is pending, so nothing was changed: {summary}; ask another admin to run `bellwether approval \
          approve {id}`, then repeat this request before {expires_at}"

@@ -12,6 +12,7 @@ use axum::{
     http::StatusCode,
     response::{IntoResponse, Response},
 };
+use config::grafana;
 use configuration::{Error, Object, Owner, dashboard, kind};
 use model::access::AccessRight::{Read, Write};
 use serde_json::Value;
@@ -21,7 +22,7 @@ use utoipa_axum::routes;
 
 use crate::{
     access::{Call, RequestContext},
-    body::JsonBody,
+    body::{JsonBody, LargeJsonBody},
     config::service,
     error::{ApiError, Kind},
     objects::{
@@ -37,12 +38,14 @@ use crate::{
 };
 
 const GET_DASHBOARDS: Call = Call::scoped("GetDashboards", Read);
+const CONVERT_DASHBOARD: Call = Call::scoped("ConvertDashboard", Write);
 const PUT_DASHBOARD: Call = Call::scoped("PutDashboard", Write);
 const DELETE_DASHBOARD: Call = Call::scoped("DeleteDashboard", Write);
 
 pub(crate) fn routes(routes: &mut Routes) {
     routes.add(Standard, GET_DASHBOARDS, routes!(list_dashboards));
     routes.add(Standard, GET_DASHBOARDS, routes!(get_dashboard));
+    routes.add(Standard, CONVERT_DASHBOARD, routes!(convert_dashboard));
     routes.add(Standard, PUT_DASHBOARD, routes!(put_dashboard));
     routes.add(Standard, DELETE_DASHBOARD, routes!(delete_dashboard));
 }
@@ -123,6 +126,29 @@ pub(crate) async fn get_dashboard(
     _: NoQuery,
 ) -> Result<Response, ApiError> {
     respond(&api, name).await
+}
+
+/// Converts a dashboard from Grafana, without saving it. The `notes` of each panel list what could not be converted. A
+/// dashboard in Bellwether's format is only validated.
+#[utoipa::path(
+    post, path = "/api/v1/dashboard/convert", tag = "dashboards", operation_id = "convertDashboard",
+    request_body = Object,
+    responses((status = 200, description = "The body for `PUT /api/v1/dashboards/NAME`", body = Dashboard))
+)]
+pub(crate) async fn convert_dashboard(
+    _: NoQuery,
+    body: LargeJsonBody,
+) -> Result<Json<Value>, ApiError> {
+    let mut document = body.document;
+    if grafana::is_export(&document) {
+        document = grafana::convert(document).map_err(|detail| ApiError::invalid_at("", detail))?;
+    } else if let Some(keys) = document.as_object_mut() {
+        // The copy belongs to whoever saves it.
+        for key in ["managed_by", "declared_in", "version", "scope"] {
+            keys.remove(key);
+        }
+    }
+    Ok(Json(dashboard::normalize(&document).map_err(Error::Invalid)?))
 }
 
 /// Saves a dashboard.

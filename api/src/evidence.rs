@@ -139,13 +139,13 @@ async fn own_evidence(api: &ApiState, period: &Range<WallTime>) -> Result<OwnEvi
 async fn accounts(api: &ApiState) -> Result<Vec<EvidenceRecord>, ApiError> {
     let describe = |role: &str, selector: &str, created: WallTime, state: &str| {
         let scope = if selector.is_empty() { "all resources" } else { selector };
-        format!("{role} for {scope}; created {created}; {state}")
+        format!("{role} for {scope}; created {}; {state}", created.readable())
     };
     let tokens = api.shards().tokens().await?;
     let tokens = tokens.iter().filter(|token| !token.is_session).map(|token| {
         let expiry = token
             .expires_at
-            .map_or("never expires".to_owned(), |time| format!("valid until {time}"));
+            .map_or("never expires".to_owned(), |time| format!("valid until {}", time.readable()));
         EvidenceRecord {
             name: format!("token {} ({})", token.name, token.id),
             detail: describe(

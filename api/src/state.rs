@@ -143,6 +143,8 @@ pub struct Access {
     pub access_log: bool,
     /// Age at which personal data is deleted. If `None`, it is not deleted by age.
     pub personal_data_retention: Option<Duration>,
+    /// True if other machines can reach the node, and only `auth enable` protects it. It then rejects `auth disable`.
+    pub is_exposed: bool,
 }
 
 /// The context for decoding a declaration.

@@ -181,7 +181,7 @@ async fn create(
         output.show(&valid["declaration"], |_| vec![id.to_owned()], |_| yaml)?;
         return if is_heartbeat { Ok(Verdict::Good) } else { test(client, declaration).await };
     }
-    let saved = match client.create_resource(id, declaration).await {
+    let saved = match client.create_resource(id, declaration, None).await {
         Err(CliError::Api(error))
             if matches!(error.status, StatusCode::PRECONDITION_FAILED | StatusCode::CONFLICT) =>
         {

@@ -225,19 +225,30 @@ async fn alerts(filters: &[String], client: &Client, output: &Output) -> Result<
             (None, Some(by)) => format!("acknowledged by {by}"),
             (None, None) => "firing".to_owned(),
         };
+        let receivers: Vec<String> =
+            row.receivers.iter().map(|receiver| receiver_title(&receiver.name)).collect();
         table.row([
             label(row, "alertname"),
             label(row, "severity"),
             &age(row.starts_at, now()),
             &state,
             &or_dash(Some(row.incident).filter(|number| *number > 0)),
-            &names(&row.receivers, |receiver| &receiver.name).join(","),
+            &receivers.join(","),
             row.annotations.get("summary").unwrap_or(&alerts::format_labels(&row.labels)),
         ]);
     }
     let verdict = print_list(&all, fingerprints, (&table, "No alerts are firing."), output)?;
     notify::warn_if_no_one_is_notified(client).await;
     Ok(verdict)
+}
+
+/// The target of a team's route is no receiver that users could look up.
+fn receiver_title(name: &str) -> String {
+    let Some(team) = name.strip_prefix(alerts::TEAM_PREFIX) else { return name.to_owned() };
+    match team.split_once(':') {
+        Some((team, alerts)) => format!("team {team} ({alerts})"),
+        None => format!("team {team}"),
+    }
 }
 
 fn label<'a>(alert: &'a AlertView, name: &str) -> &'a str {

@@ -106,7 +106,9 @@ fn render(causes: &CausesView, limit: usize, output: &Output) -> String {
 /// changes are preferred to the kinds that come in large numbers.
 fn select(causes: &CausesView, related: bool, limit: usize) -> Vec<&RecordedChangeView> {
     let mut all: Vec<_> = causes.changes.iter().filter(|one| one.related == related).collect();
-    all.sort_by_key(|one| FREQUENT_KINDS.iter().position(|kind| *kind == one.kind));
+    all.sort_by_key(|one| {
+        (!one.is_likely_cause, FREQUENT_KINDS.iter().position(|kind| *kind == one.kind))
+    });
     all.truncate(limit);
     all.sort_by_key(|one| Reverse(WallTime::parse_rfc3339(&one.at)));
     all
@@ -122,7 +124,9 @@ fn changes(
     for one in changes {
         let age = age_of(&one.at, now());
         let name = or_dash(one.resource_id.as_ref().map(|id| display(&causes.names, id)));
-        table.row([&local(&one.at), &age, &one.kind, &name, &one.summary]);
+        // The mark comes first, because a narrow terminal cuts the end off.
+        let mark = if one.is_likely_cause { "likely cause: " } else { "" };
+        table.row([&local(&one.at), &age, &one.kind, &name, &format!("{mark}{}", one.summary)]);
     }
     if changes.is_empty() { String::new() } else { format!("{title}\n{}", output.table(&table)) }
 }
@@ -165,5 +169,27 @@ fn similar(causes: &CausesView, output: &Output) -> String {
         String::new()
     } else {
         format!("Similar incidents\n{}", output.table(&table))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::{args::Format, rows::fixture};
+
+    #[test]
+    fn the_likely_cause_is_marked_and_survives_the_limit() {
+        let at = "2027-01-01T00:00:00Z";
+        let change = |summary: &str, is_likely_cause: bool| {
+            json!({"at": at, "kind": "rollout", "resource_id": null, "summary": summary, "related": true,
+                "is_likely_cause": is_likely_cause})
+        };
+        let causes = json!({"incident": 1, "from": at, "to": at, "resources": [], "total_changes": 2,
+            "changes": [change("v3", false), change("v2", true)], "suspects": [], "similar": [], "notes": []});
+        let output = Output { format: Format::Table, colour: false, width: None };
+        let page = render(&fixture(&causes), 1, &output);
+        assert!(page.contains("likely cause: v2") && !page.contains("v3"), "{page}");
     }
 }

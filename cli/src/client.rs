@@ -20,7 +20,7 @@ use std::{
 use client::http::{Builder, Proxy, read_body, root_cause};
 use reqwest::{
     Method, RequestBuilder, Response, StatusCode, Url,
-    header::{HeaderMap, HeaderValue, LINK, RETRY_AFTER},
+    header::{HeaderMap, LINK, RETRY_AFTER},
 };
 use serde_json::Value;
 
@@ -147,8 +147,9 @@ impl Client {
 
     /// Sends a GET and returns the body as text.
     pub(crate) async fn text(&self, path: &[&str], query: &Query) -> Result<String, CliError> {
-        let response =
-            self.send_once(&Method::GET, &self.url(path, &[], query), None, None).await?;
+        let complete = |request: RequestBuilder| request.timeout(REQUEST_TIMEOUT);
+        let url = self.url(path, &[], query);
+        let response = self.follow_redirects(&self.http, &Method::GET, url, complete).await?;
         let (headers, body) = self.read_success_body(response).await?;
         // RFC 7234, section 5.5: a code, an agent and a quoted text.
         let warning = headers.get("warning").and_then(|value| value.to_str().ok());
@@ -193,8 +194,7 @@ impl Client {
     ) -> Result<JsonResponse, CliError> {
         let complete = |request: RequestBuilder| request.timeout(APPLY_TIMEOUT).json(body);
         let url = self.url(path, rest, query);
-        self.read(self.follow_redirects(&self.http_long_timeout, &method, url, complete).await?)
-            .await
+        self.send_with(&self.http_long_timeout, &method, &url, complete).await
     }
 
     /// Sends a POST without a body to `path` followed by `rest`.
@@ -289,26 +289,6 @@ impl Client {
         url
     }
 
-    async fn send_once(
-        &self,
-        method: &Method,
-        url: &Url,
-        body: Option<&Value>,
-        key: Option<&HeaderValue>,
-    ) -> Result<Response, CliError> {
-        let complete = |request: RequestBuilder| {
-            let mut request = request.timeout(REQUEST_TIMEOUT);
-            if let Some(body) = body {
-                request = request.json(body);
-            }
-            if let Some(key) = key {
-                request = request.header(IDEMPOTENCY_KEY, key);
-            }
-            request
-        };
-        self.follow_redirects(&self.http, method, url.clone(), complete).await
-    }
-
     /// Like [`Self::exchange`], and repeats a request that needs approval once it is approved, if the user waits.
     async fn follow_redirects(
         &self,
@@ -387,8 +367,9 @@ impl Client {
             && !self.warned_stale.swap(true, Relaxed)
         {
             note(&format!(
-                "the response is stale: this node has not evaluated health since {since}; run `curl \
+                "the response is stale: this node has not evaluated health since {}; run `curl \
                  {}readyz?verbose` for the reason",
+                crate::time::local(since),
                 self.display_url()
             ));
         }

@@ -1,6 +1,7 @@
 //! `bellwether describe`.
 
 mod cause;
+mod check;
 mod details;
 mod faults;
 #[cfg(test)]
@@ -29,7 +30,7 @@ use crate::{
     get::fetch_resource,
     output::Output,
     pending::format_pending,
-    rows::{Resource, dash, decode, format_scalar, or_dash},
+    rows::{Resource, dash, decode, or_dash},
     text::{age, now, printable},
     time::local,
 };
@@ -105,7 +106,7 @@ fn page(output: &Output, all: &Description, kinds: Kinds) -> String {
     page.push_str("\nMetrics\n");
     page.push_str(&reader.page(&all.details, output.width));
     page.push_str("\nThresholds\n");
-    page.push_str(&thresholds::page(&reader, all.limits.as_ref()));
+    page.push_str(&thresholds::page(&reader, &all.details, all.limits.as_ref()));
     if !is_reported_by_source(resource) {
         page.push_str("\nCoverage of the last hour\n");
         page.push_str(&coverage::summary(&all.coverage));
@@ -155,7 +156,7 @@ fn head(output: &Output, all: &Description) -> String {
     };
     lines.push(("Observed", observed));
     if !is_reported_by_source(resource) {
-        lines.push(("Check", format_scalar(&resource.check)));
+        lines.push(("Check", check::summary(&resource.check)));
         if let Some(ping) = &all.ping {
             lines.push(("Ping URL", printable(&ping.ping_url)));
             lines.extend(

@@ -53,6 +53,8 @@ pub struct ErrorResponse {
     pub code: Option<ErrorCode>,
     /// A heading for `field_errors`.
     pub summary: Option<String>,
+    /// True if the node was unavailable, and has changed nothing.
+    pub changed_nothing: bool,
 }
 
 impl From<Verdict> for ExitCode {
@@ -91,6 +93,16 @@ impl ErrorResponse {
                 "the server returned {status} without a problem document; is this a Bellwether node?"
             ),
         };
+        // The pointer of a path parameter, such as `{id}`, is its name in the route.
+        if let [only] = &problem.errors[..]
+            && let Some(name) =
+                only.pointer.strip_prefix('{').and_then(|rest| rest.strip_suffix('}'))
+        {
+            detail = format!("invalid {name}: {}", only.detail);
+        }
+        if status.is_server_error() {
+            remove_key_advice(&mut detail);
+        }
         for error in &problem.errors {
             // A single field error is usually already part of the detail.
             if problem.errors.len() > 1 || !detail.ends_with(&error.detail) {
@@ -110,11 +122,16 @@ impl ErrorResponse {
                 "\nif --server is correct, the node is too old for this command; upgrade it",
             );
         }
-        if let Some(delay) =
+        if problem.r#type.ends_with(":outcome-unknown") {
+            detail.push_str(
+                "\nthe change may still have been applied: check before you run this again",
+            );
+        } else if let Some(delay) =
             retry_after.and_then(|text| parse_retry_after(text, crate::text::now()))
         {
             detail.push_str(&format!("\nretry in {} s", delay.as_secs()));
         }
+        let changed_nothing = problem.r#type.ends_with(":unavailable");
         let code = problem.error_code();
         let summary = problem.heading().map(str::to_owned);
         let id = problem.request_id;
@@ -127,7 +144,16 @@ impl ErrorResponse {
             code: code.as_deref().and_then(ProblemCode::from_name),
         };
         let field_errors = problem.errors.into_iter().map(fault).collect();
-        Self { status, detail: crate::text::printable_lines(&detail), field_errors, code, summary }
+        let detail = crate::text::printable_lines(&detail);
+        Self { status, detail, field_errors, code, summary, changed_nothing }
+    }
+}
+
+/// Removes the closing advice to retry with a header. It is meant for programs, and the client has followed it.
+fn remove_key_advice(detail: &mut String) {
+    let Some((before, _)) = detail.split_once("Idempotency-Key") else { return };
+    if let Some(end) = before.rfind("; ").max(before.rfind(". ")) {
+        detail.truncate(end);
     }
 }
 
@@ -147,6 +173,19 @@ mod tests {
             let error = ErrorResponse::read(StatusCode::SERVICE_UNAVAILABLE, None, body.as_bytes());
             assert_eq!(error.code, expected, "{body}");
         }
+    }
+
+    #[test]
+    fn a_message_has_no_header_and_no_route_parameter() {
+        let body = br#"{"type":"urn:bellwether:problem:outcome-unknown",
+            "detail":"outcome unknown on shard 3; it is safe to retry with the Idempotency-Key of this response"}"#;
+        assert_eq!(
+            ErrorResponse::read(StatusCode::SERVICE_UNAVAILABLE, Some("1"), body).to_string(),
+            "outcome unknown on shard 3\nthe change may still have been applied: check before you run this again"
+        );
+        let body = br#"{"detail":"{name}: is too long","errors":[{"pointer":"{name}","detail":"is too long"}]}"#;
+        let rejection = ErrorResponse::read(StatusCode::BAD_REQUEST, None, body);
+        assert_eq!(rejection.to_string(), "invalid name: is too long");
     }
 
     #[test]

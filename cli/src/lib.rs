@@ -42,6 +42,7 @@ pub mod logs;
 pub mod machine;
 pub mod maintenance;
 pub mod members;
+mod metric_names;
 pub mod not_in_force;
 pub mod objects;
 mod offsets;

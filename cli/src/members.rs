@@ -21,7 +21,7 @@ use crate::{
     time::local,
 };
 
-const TEAMS: [&str; 3] = ["api", "v1", "teams"];
+pub(crate) const TEAMS: [&str; 3] = ["api", "v1", "teams"];
 
 /// The verbs of `bellwether team` for its members.
 #[derive(Debug, Clone, Subcommand)]

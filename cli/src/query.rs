@@ -3,22 +3,20 @@
 mod chart;
 
 use clap::Args;
-use model::{Millis, WallTime, decode::did_you_mean};
+use model::{Millis, WallTime};
 use serde_json::Value;
 
 use crate::{
     args::Format,
     client::{Client, Query},
     error::{CliError, Verdict},
+    metric_names,
     output::{Output, note},
     rows::{format_scalar, items},
     table::TableView,
     text::{now, printable},
 };
 use chart::Chart;
-
-/// The maximum number of metric names to search for a suggestion.
-const MAX_NAMES: usize = 20_000;
 
 /// `bellwether query`.
 #[derive(Debug, Clone, Args)]
@@ -82,10 +80,10 @@ pub async fn run(args: &QueryArgs, client: &Client, output: &Output) -> Result<V
         },
     )?;
     if args.at.is_some() && output.format == Format::Table {
-        note(&format!("evaluated at {end}"));
+        note(&format!("evaluated at {}", crate::time::local(end)));
     }
     if all.is_empty() {
-        let hint = suggest_metric(args.expr.trim(), client).await;
+        let hint = metric_names::suggest(args.expr.trim(), client).await;
         let hint =
             hint.as_deref().unwrap_or("; `bellwether series top` shows which metrics there are");
         note(&format!("no series matches{}", printable(hint)));
@@ -101,27 +99,6 @@ pub async fn run(args: &QueryArgs, client: &Client, output: &Output) -> Result<V
         });
     }
     Ok(Verdict::Good)
-}
-
-/// Returns ", did you mean …?" if `expr` is a bare metric name that does not exist and a similar one does.
-async fn suggest_metric(expr: &str, client: &Client) -> Option<String> {
-    if !expr.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '_' | ':')) {
-        return None;
-    }
-    let query: Query = vec![("limit", MAX_NAMES.to_string())];
-    let path = ["api", "v1", "label", "__name__", "values"];
-    let response = client.get(&path, &[], &query).await.ok()?.body;
-    let names = items(&response["data"]).iter().filter_map(Value::as_str);
-    let known: Vec<&str> = names.take(MAX_NAMES).collect();
-    if known.contains(&expr) {
-        return None;
-    }
-    // `explain` and thresholds name a check's metrics without the prefix that they are stored with.
-    let prefixed = format!("bellwether_resource_{expr}");
-    if known.contains(&prefixed.as_str()) {
-        return Some(format!(", did you mean `{prefixed}`?"));
-    }
-    did_you_mean(expr, &known)
 }
 
 /// Formats the selected labels of a series as a selector.

@@ -4,7 +4,7 @@ mod bulk;
 mod dismiss;
 
 use clap::Subcommand;
-use model::{Kinds, ResourceId};
+use model::{Kinds, ResourceId, redact::REDACTED};
 use serde_json::json;
 
 use crate::{
@@ -57,7 +57,7 @@ pub enum ResourceCommand {
     Apply(ApplyArgs),
     /// Create a resource with the settings of another
     #[command(
-        after_help = "Example:\n  bellwether resource clone shop 'Staging shop' --set check.http.url=https://staging.example/"
+        after_help = "Example:\n  bellwether resource clone shop 'Staging shop' --set url=https://staging.example/"
     )]
     Clone(CloneArgs),
     /// Set or remove labels of resources
@@ -169,10 +169,14 @@ pub async fn run(
 }
 
 async fn clone(args: &CloneArgs, client: &Client, output: &Output) -> Result<Verdict, CliError> {
-    let mut declaration = store::read(&RESOURCE, &args.original, client).await?.settings;
+    let original = store::read(&RESOURCE, &args.original, client).await?;
+    let mut declaration = original.settings;
     declaration["name"] = json!(args.name);
     assign(&mut declaration, &args.set)?;
     let valid = store::validate(&mut declaration, &args.set, client).await?;
-    let change = Change::new(text(&valid, "id"), declaration, Some(ABSENT));
+    // Version 0.4.0 rejects the parameter, so it is sent only if it is needed.
+    let has_hidden_values = declaration["check"].to_string().contains(REDACTED);
+    let mut change = Change::new(text(&valid, "id"), declaration, Some(ABSENT));
+    change.clone_of = has_hidden_values.then_some(original.name);
     edit::save(&RESOURCE, change, &[], false, client, output).await
 }

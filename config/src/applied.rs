@@ -17,7 +17,7 @@ use model::{
 use serde_json::Value;
 
 use super::{
-    MAX_VALUES, Omitted,
+    MAX_VALUES, Omitted, dashboard_files,
     files::Reader,
     location::{Location, LocationTree, Source, Sources, Tree},
     merge::merge,
@@ -163,6 +163,7 @@ pub struct Draft {
 enum Format {
     Configuration,
     Rules,
+    Dashboards,
 }
 
 impl Draft {
@@ -190,6 +191,18 @@ impl Draft {
         Self::read_as(Format::Rules, files, input)
     }
 
+    /// Like [`Self::read`], but also converts a dashboard of Grafana.
+    ///
+    /// # Errors
+    ///
+    /// YAML errors, each with its file and line, or the reason why the file cannot be converted.
+    pub fn read_dashboards(
+        files: &[PathBuf],
+        input: impl Fn() -> std::io::Result<String>,
+    ) -> Result<Self, InvalidConfig> {
+        Self::read_as(Format::Dashboards, files, input)
+    }
+
     fn read_as(
         format: Format,
         files: &[PathBuf],
@@ -197,8 +210,10 @@ impl Draft {
     ) -> Result<Self, InvalidConfig> {
         let (mut sources, mut budget, mut problems) = (Sources::default(), MAX_VALUES, Vec::new());
         let mut reader = Reader::new(&mut sources, &mut budget, &mut problems);
-        if format == Format::Rules {
-            reader.parse = yaml::parse_as_written;
+        match format {
+            Format::Configuration => {}
+            Format::Rules => reader.parse = yaml::parse_as_written,
+            Format::Dashboards => reader.parse = dashboard_files::parse,
         }
         let mut trees = Vec::new();
         for file in files {
@@ -216,12 +231,10 @@ impl Draft {
             };
             let Some(mut tree) = tree else { continue };
             match format {
-                Format::Configuration => {
-                    rule_files::inline(
-                        &mut tree,
-                        file.parent().unwrap_or(Path::new("")),
-                        &mut reader,
-                    );
+                Format::Configuration | Format::Dashboards => {
+                    let directory = file.parent().unwrap_or(Path::new(""));
+                    rule_files::inline(&mut tree, directory, &mut reader);
+                    dashboard_files::inline(&mut tree, directory, &mut reader);
                 }
                 Format::Rules => tree = rule_files::normalize(tree, &mut reader),
             }

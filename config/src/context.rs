@@ -80,6 +80,12 @@ impl Context<'_> {
         self.sources.name(self.locations.find(pointer).location.source)
     }
 
+    /// Returns the files that the document was read from, including those of its dashboards.
+    #[must_use]
+    pub fn files(&self) -> Vec<PathBuf> {
+        self.sources.files().map(PathBuf::from).collect()
+    }
+
     /// Returns the directory of the main file.
     #[must_use]
     pub fn base(&self) -> &Path {

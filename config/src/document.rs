@@ -13,7 +13,7 @@ use serde_json::Value;
 use sha2::{Digest, Sha256};
 
 use crate::{
-    ConfigProblem, Context, InvalidConfig, MAX_VALUES,
+    ConfigProblem, Context, InvalidConfig, MAX_VALUES, dashboard_files,
     files::Reader,
     location::{Location, LocationTree, Source, Sources, Tree},
     overrides::{self, Overridable},
@@ -107,6 +107,12 @@ impl Document {
     #[must_use]
     pub fn overridden(&self, known: &[Overridable]) -> Vec<String> {
         overrides::overridden(&self.tree, &self.sources, known)
+    }
+
+    /// Reads the `file` of each item of `dashboards`. Decoding reports the errors.
+    pub fn include_dashboards(&mut self) {
+        let mut reader = Reader::new(&mut self.sources, &mut self.budget, &mut self.problems);
+        dashboard_files::inline(&mut self.tree, &self.base, &mut reader);
     }
 
     /// Adds a file sink in `node.data_dir`, unless `sinks` is set.

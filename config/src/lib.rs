@@ -9,11 +9,13 @@ pub mod applied;
 pub mod canonical;
 mod context;
 mod cycles;
+mod dashboard_files;
 mod database_url;
 mod document;
 mod files;
 #[doc(hidden)]
 pub mod fuzzing;
+pub mod grafana;
 pub mod guess;
 mod home;
 pub mod links;

@@ -88,6 +88,14 @@ impl Sources {
         &self.0[usize::from(id.0)]
     }
 
+    /// Returns the names of the sources that are files.
+    pub(crate) fn files(&self) -> impl Iterator<Item = &str> {
+        self.0.iter().filter_map(|source| match source {
+            Source::File(name) => Some(name.as_str()),
+            Source::Override(_) => None,
+        })
+    }
+
     /// Returns the name of the source for messages.
     pub(crate) fn name(&self, id: SourceId) -> &str {
         match self.get(id) {

@@ -11,6 +11,8 @@ use crate::WallTime;
 pub const MAX_ROWS: usize = 50;
 /// Maximum length of a text in a table, in characters.
 pub const MAX_CELL_CHARS: usize = 1_000;
+/// Name of the table with the status and the start of the body of an HTTP check's error response.
+pub const ERROR_RESPONSE: &str = "error_response";
 
 /// The details from the last check of a resource.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]

@@ -101,7 +101,7 @@ impl Heartbeat {
     pub fn explain_miss(&self, job: &Job, run: ExpectedRun) -> String {
         let time = |at: Moment| match &self.calendar {
             Some(calendar) => calendar.format(at.wall),
-            None => at.wall.to_string(),
+            None => at.wall.readable(),
         };
         let run = match job.started {
             Some(started) => format!("that started at {}", time(started)),
@@ -129,6 +129,21 @@ mod tests {
                 heartbeat.first_deadline_after(&job, ShardTime(10 * HOUR)),
                 ShardTime(deadline * HOUR)
             );
+        }
+    }
+
+    #[test]
+    fn a_missed_run_has_a_readable_time_without_a_schedule_too() {
+        let (period, grace) = (Millis::from_secs(60), Some(Millis::from_secs(5)));
+        let heartbeat = Heartbeat { period, calendar: None, grace, is_critical: true };
+        let started = Moment::default().plus(Millis(1_500));
+        for (started, run) in [
+            (None, "due at 1970-01-01 00:01:00 UTC"),
+            (Some(started), "that started at 1970-01-01 00:00:01 UTC"),
+        ] {
+            let job = Job { started, ..Job::default() };
+            let reason = heartbeat.explain_miss(&job, heartbeat.expected(&job));
+            assert_eq!(reason, format!("no report for the run {run} (grace 5s)"));
         }
     }
 

@@ -154,6 +154,15 @@ pub fn item_name(family: &str, subject: &str) -> String {
     family.chars().chain([':']).chain(subject).take(MAX_NAME).collect()
 }
 
+/// Reverses [`item_name`] if `name` is that of this subject, for a text that shows the subject beside it.
+#[must_use]
+pub fn without_subject<'a>(name: &'a str, subject: Option<&str>) -> &'a str {
+    match name.split_once(':').zip(subject) {
+        Some(((family, _), subject)) if item_name(family, subject) == name => family,
+        _ => name,
+    }
+}
+
 /// Returns true for a time that a stall of the checking node would lengthen.
 #[must_use]
 pub fn is_response_time(metric: &str) -> bool {

@@ -204,6 +204,13 @@ impl WallTime {
     pub fn since(self, earlier: Self) -> Millis {
         Millis(u64::try_from(self.0.saturating_sub(earlier.0)).unwrap_or(0))
     }
+
+    /// Formats it for a sentence, as `2027-01-04 03:12:09 UTC`. `Display` is RFC 3339, for programs.
+    #[must_use]
+    pub fn readable(self) -> String {
+        let exact = self.to_string();
+        format!("{} {} UTC", &exact[..10], &exact[11..19])
+    }
 }
 
 impl fmt::Display for WallTime {
@@ -241,6 +248,12 @@ mod tests {
     use rand::{RngExt, SeedableRng, rngs::StdRng};
 
     use super::*;
+
+    #[test]
+    fn a_readable_time_has_whole_seconds_and_its_zone() {
+        let time = WallTime::parse_rfc3339("2027-01-02T21:02:25.619+01:00").unwrap();
+        assert_eq!(time.readable(), "2027-01-02 20:02:25 UTC");
+    }
 
     #[test]
     fn durations_are_parsed() {

@@ -91,11 +91,13 @@ dashboard:
   panels:
     - title: Queries per second
       kind: line
+      style: { stack: normal, fill: 40 }
       queries:
         - expr: sum by (type) (rate(coredns_dns_requests_total{instance="$instance"}[$__rate_interval]))
           legend: "{{type}}"
     - title: Responses per second
       kind: line
+      style: { stack: normal, fill: 40 }
       queries:
         - expr: sum by (rcode) (rate(coredns_dns_responses_total{instance="$instance"}[$__rate_interval]))
           legend: "{{rcode}}"

@@ -97,6 +97,7 @@ dashboard:
   panels:
     - title: Members
       kind: line
+      style: { draw: steps }
       queries:
         - expr: sum(etcd_server_has_leader{job="$job"})
           legend: with a leader
@@ -104,12 +105,15 @@ dashboard:
           legend: responding
     - title: Leader changes
       kind: line
+      style: { draw: bars }
       queries:
         - expr: increase(etcd_server_leader_changes_seen_total{job="$job"}[$__rate_interval])
           legend: "{{instance}}"
     - title: Largest database
       kind: line
       unit: bytes
+      style: { fill: 20 }
+      overrides: [{ name: quota, style: { fill: 0, dashed: true, color: gray } }]
       queries:
         - expr: max(etcd_mvcc_db_total_size_in_bytes{job="$job"})
           legend: size
@@ -120,12 +124,14 @@ dashboard:
     - title: WAL fsync, 99th percentile
       kind: line
       unit: s
+      legend: { values: [mean, max] }
       queries:
         - expr: >-
             histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket{job="$job"}[$__rate_interval]))
           legend: "{{instance}}"
     - title: Operations per second
       kind: line
+      style: { stack: normal, fill: 40 }
       queries:
         - expr: sum(rate(etcd_mvcc_range_total{job="$job"}[$__rate_interval]))
           legend: reads

@@ -119,16 +119,23 @@ dashboard:
   panels:
     - title: Responses per second
       kind: line
+      style: { stack: normal, fill: 40 }
+      overrides:
+        - { name: 2xx, style: { color: green } }
+        - { name: 4xx, style: { color: yellow } }
+        - { name: 5xx, style: { color: red } }
       queries:
         - expr: sum by (code) (rate(haproxy_frontend_http_responses_total{instance="$instance"}[$__rate_interval]))
           legend: "{{code}}"
     - title: Connections by frontend
       kind: line
+      style: { stack: normal, fill: 40 }
       queries:
         - expr: haproxy_frontend_current_sessions{instance="$instance"}
           legend: "{{proxy}}"
     - title: Available servers by backend
       kind: line
+      style: { draw: steps }
       queries:
         - expr: haproxy_backend_active_servers{instance="$instance"}
           legend: "{{proxy}}"
@@ -145,6 +152,7 @@ dashboard:
           legend: "{{proxy}}"
     - title: Queued requests by backend
       kind: line
+      style: { stack: normal, fill: 40 }
       queries:
         - expr: haproxy_backend_current_queue{instance="$instance"}
           legend: "{{proxy}}"

@@ -158,6 +158,7 @@ dashboard:
   panels:
     - title: Requests per second by status
       kind: line
+      style: { stack: normal, fill: 40 }
       queries:
         - expr: >-
             max without (reporter) (sum by (reporter, response_code, grpc_response_status)
@@ -175,6 +176,7 @@ dashboard:
           legend: "at the {{reporter}}"
     - title: Requests per second by caller
       kind: line
+      style: { stack: normal, fill: 40 }
       queries:
         - expr: >-
             max without (reporter) (sum by (reporter, source_workload) (rate(istio_requests_total{job="$job",

@@ -72,6 +72,8 @@ dashboard:
     - title: Heap
       kind: line
       unit: bytes
+      style: { fill: 20 }
+      overrides: [{ name: maximum, style: { fill: 0, dashed: true, color: gray } }]
       queries:
         - expr: >-
             sum(jvm_memory_used_bytes{instance="$instance", area="heap"} or jvm_memory_bytes_used{instance="$instance",
@@ -88,6 +90,7 @@ dashboard:
     - title: Memory outside the heap
       kind: line
       unit: bytes
+      style: { stack: normal, fill: 40 }
       queries:
         - expr: >-
             sum(jvm_memory_used_bytes{instance="$instance", area="nonheap"}
@@ -99,6 +102,7 @@ dashboard:
     - title: Time in garbage collection
       kind: line
       unit: percentunit
+      style: { stack: normal, fill: 40 }
       queries:
         - expr: >-
             sum by (gc) (rate(jvm_gc_collection_seconds_sum{instance="$instance"}[$__rate_interval])
@@ -113,6 +117,7 @@ dashboard:
           legend: used
     - title: Threads
       kind: line
+      style: { stack: normal, fill: 40 }
       queries:
         - expr: jvm_threads_state{instance="$instance"} or jvm_threads_states_threads{instance="$instance"}
           legend: "{{state}}"

@@ -157,12 +157,15 @@ dashboard:
   panels:
     - title: Messages per second
       kind: line
+      style: { stack: normal, fill: 40 }
       queries:
         - expr: rate(kafka_server_brokertopicmetrics_messagesin_total{job="$job", topic=""}[$__rate_interval])
           legend: "{{instance}}"
     - title: Client traffic
       kind: line
       unit: Bps
+      style: { fill: 20 }
+      overrides: [{ query: B, style: { negative: true } }]
       queries:
         - expr: sum(rate(kafka_server_brokertopicmetrics_bytesin_total{job="$job", topic=""}[$__rate_interval]))
           legend: in
@@ -179,11 +182,13 @@ dashboard:
           legend: without a leader
     - title: Partition leaders
       kind: line
+      style: { stack: normal, fill: 40 }
       queries:
         - expr: kafka_server_replicamanager_leadercount{job="$job"}
           legend: "{{instance}}"
     - title: Failed requests per second
       kind: line
+      style: { stack: normal, fill: 40 }
       queries:
         - expr: >-
             sum(rate(kafka_server_brokertopicmetrics_failedproducerequests_total{job="$job",

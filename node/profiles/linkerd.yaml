@@ -131,6 +131,7 @@ dashboard:
   panels:
     - title: Requests per second
       kind: line
+      style: { stack: normal, fill: 40 }
       queries:
         - expr: >-
             sum by (deployment, statefulset, daemonset) (rate(response_total{job="$job", namespace="$namespace",
@@ -138,6 +139,7 @@ dashboard:
           legend: "{{deployment}}{{statefulset}}{{daemonset}}"
     - title: Failures per second
       kind: line
+      style: { stack: normal, fill: 40 }
       queries:
         - expr: >-
             sum by (deployment, statefulset, daemonset) (rate(response_total{job="$job", namespace="$namespace",

@@ -120,12 +120,14 @@ dashboard:
   panels:
     - title: Operations per second
       kind: line
+      style: { stack: normal, fill: 40 }
       queries:
         - expr: sum by (legacy_op_type) (rate(mongodb_ss_opcounters{job="$job"}[$__rate_interval]))
           legend: "{{legacy_op_type}}"
     - title: Mean latency
       kind: line
       unit: ms
+      legend: { values: [mean, max] }
       queries:
         - expr: >-
             rate(mongodb_ss_opLatencies_latency{job="$job", op_type=~"reads|writes"}[$__rate_interval]) /

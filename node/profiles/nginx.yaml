@@ -52,6 +52,7 @@ dashboard:
   panels:
     - title: Requests per second
       kind: line
+      style: { fill: 20 }
       queries:
         - expr: rate(nginx_http_requests_total{instance="$instance"}[$__rate_interval])
           legend: requests
@@ -64,6 +65,7 @@ dashboard:
           legend: handled
     - title: Busy connections
       kind: line
+      style: { stack: normal, fill: 40 }
       queries:
         - expr: nginx_connections_reading{instance="$instance"}
           legend: reading a request

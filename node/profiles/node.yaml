@@ -280,15 +280,44 @@ dashboard:
   variables:
     - { name: instance, kind: query, query: 'label_values(node_exporter_build_info, instance)' }
   panels:
+    - title: CPU busy
+      kind: gauge
+      width: 3
+      unit: percent
+      style: { thresholds: [{ color: green }, { value: 90, color: orange }] }
+      queries:
+        - expr: 100 - 100 * avg(rate(node_cpu_seconds_total{instance="$instance", mode="idle"}[$__rate_interval]))
+    - title: Memory used
+      kind: gauge
+      width: 3
+      unit: percent
+      style: { thresholds: [{ color: green }, { value: 90, color: orange }, { value: 97, color: red }] }
+      queries:
+        - expr: 100 - 100 * node_memory_MemAvailable_bytes{instance="$instance"} / node_memory_MemTotal_bytes
+    - title: Load average
+      kind: stat
+      width: 3
+      stat: { sparkline: true }
+      queries:
+        - expr: node_load1{instance="$instance"}
+    - title: Uptime
+      kind: stat
+      width: 3
+      unit: s
+      queries:
+        - expr: time() - node_boot_time_seconds{instance="$instance"}
     - title: CPU
       kind: line
       unit: percent
+      style: { stack: normal, fill: 40, max: 100 }
       queries:
         - expr: 100 * avg by (mode) (rate(node_cpu_seconds_total{instance="$instance", mode!="idle"}[$__rate_interval]))
           legend: "{{mode}}"
     - title: Memory
       kind: line
       unit: bytes
+      style: { fill: 20 }
+      overrides: [{ name: total, style: { fill: 0, dashed: true, color: gray } }]
       queries:
         - expr: node_memory_MemAvailable_bytes{instance="$instance"}
           legend: available
@@ -297,6 +326,7 @@ dashboard:
     - title: File system usage
       kind: line
       unit: percent
+      style: { max: 100 }
       queries:
         - expr: >-
             100 - 100 * node_filesystem_avail_bytes{instance="$instance", fstype!~"tmpfs|ramfs"}
@@ -306,6 +336,8 @@ dashboard:
     - title: Disk throughput
       kind: line
       unit: Bps
+      style: { fill: 20 }
+      overrides: [{ query: B, style: { negative: true } }]
       queries:
         - expr: rate(node_disk_read_bytes_total{instance="$instance"}[$__rate_interval])
           legend: "{{device}} read"
@@ -314,6 +346,8 @@ dashboard:
     - title: Network
       kind: line
       unit: Bps
+      style: { fill: 20 }
+      overrides: [{ query: B, style: { negative: true } }]
       queries:
         - expr: rate(node_network_receive_bytes_total{instance="$instance", device!~"lo|veth.*"}[$__rate_interval])
           legend: "{{device}} received"

@@ -119,6 +119,7 @@ dashboard:
   panels:
     - title: Requests per second, top 10
       kind: line
+      style: { stack: normal, fill: 40 }
       queries:
         - expr: >-
             topk(10, sum by (span_name) (rate(traces_span_metrics_calls_total{service_name="$service_name",
@@ -126,6 +127,7 @@ dashboard:
           legend: "{{span_name}}"
     - title: Failed spans per second, top 10
       kind: line
+      style: { stack: normal, fill: 40 }
       queries:
         - expr: >-
             topk(10, sum by (span_name) (rate(traces_span_metrics_calls_total{service_name="$service_name",

@@ -174,12 +174,14 @@ dashboard:
     - title: Stored data
       kind: line
       unit: bytes
+      style: { stack: normal, fill: 40 }
       queries:
         - expr: pulsar_broker_storage_size{job="$job"}
           legend: "{{instance}}"
     - title: Writes to bookies
       kind: line
       unit: Bps
+      style: { stack: normal, fill: 40 }
       queries:
         - expr: rate(bookie_WRITE_BYTES{job="$job"}[$__rate_interval])
           legend: "{{instance}}"

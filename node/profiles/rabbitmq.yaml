@@ -122,12 +122,14 @@ dashboard:
           legend: "{{instance}} {{vhost}} {{queue}}"
     - title: Connections
       kind: line
+      style: { stack: normal, fill: 40 }
       queries:
         - expr: rabbitmq_connections{job="$job"}
           legend: "{{instance}}"
     - title: Memory, as a share of the watermark
       kind: line
       unit: percent
+      style: { thresholds: [{ value: 100, color: red }] }
       queries:
         - expr: 100 * rabbitmq_process_resident_memory_bytes{job="$job"} / rabbitmq_resident_memory_limit_bytes
           legend: "{{instance}}"

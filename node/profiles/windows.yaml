@@ -124,6 +124,9 @@ dashboard:
     - title: CPU
       kind: line
       unit: percent
+      style: { stack: normal, fill: 40, max: 100 }
+      # These two are part of the privileged time.
+      overrides: [{ regex: "^(dpc|interrupt)$", style: { stack: none, fill: 0 } }]
       queries:
         - expr: 100 * avg by (mode) (rate(windows_cpu_time_total{instance="$instance", mode!="idle"}[$__rate_interval]))
           legend: "{{mode}}"
@@ -144,6 +147,8 @@ dashboard:
     - title: Disk throughput
       kind: line
       unit: Bps
+      style: { fill: 20 }
+      overrides: [{ query: B, style: { negative: true } }]
       queries:
         - expr: rate(windows_logical_disk_read_bytes_total{instance="$instance"}[$__rate_interval])
           legend: "{{volume}} read"
@@ -152,6 +157,8 @@ dashboard:
     - title: Network
       kind: line
       unit: Bps
+      style: { fill: 20 }
+      overrides: [{ query: B, style: { negative: true } }]
       queries:
         - expr: sum(rate(windows_net_bytes_received_total{instance="$instance"}[$__rate_interval]))
           legend: received
@@ -159,6 +166,7 @@ dashboard:
           legend: sent
     - title: Services
       kind: line
+      style: { stack: normal, fill: 40 }
       queries:
         - expr: sum by (state) (windows_service_state{instance="$instance"})
           legend: "{{state}}"

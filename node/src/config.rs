@@ -287,6 +287,7 @@ fn read(config_inputs: &ConfigInputs) -> Result<Document, InvalidConfig> {
     if config_inputs.ignores_shared {
         configuration::remove_shared(document.value_mut(), &BUILD);
     }
+    document.include_dashboards();
     document.add_default_sink();
     Ok(document)
 }

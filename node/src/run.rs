@@ -8,6 +8,7 @@ mod banner;
 mod cluster;
 mod custom_resources;
 mod diagnosis_store;
+mod exposure;
 mod health_log;
 mod hooks;
 mod limits;
@@ -131,8 +132,7 @@ pub(crate) async fn run(args: RunArgs) -> ExitCode {
 async fn try_run(args: RunArgs) -> Result<(), RunError> {
     let (mut config, first_load) = FirstLoad::read(args.config_inputs())?;
     quick_start::warn_of_ignored(&config);
-    let exposed = config.listen.check_exposure(config.auth.is_some(), args.insecure);
-    exposed.map_err(|message| RunError::Configuration(message.to_string()))?;
+    exposure::check_before_opening(&config, args.insecure)?;
     let mut signals = signals::Signals::install().map_err(RunError::Signals)?;
     threads::prestart_blocking_threads().await;
     let descriptors = limits::share_descriptors()?;
@@ -195,7 +195,7 @@ async fn try_run(args: RunArgs) -> Result<(), RunError> {
     client::clock::follow(move || clock.wall());
     let served = async {
         quick_start::prepare(&config, &shards, &stop).await?;
-        let follower = Follower::apply(&mut config, &shards, args.config_inputs(), &restart).await;
+        let follower = Follower::apply(&mut config, &shards, &args, &restart).await?;
         let client = wiring::client(&config, config.auth.is_some())?;
         let started = first_load.start(&mut config, &shards, &client, &metrics).await?;
         let configuration = started.configuration.clone();

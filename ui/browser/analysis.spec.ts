@@ -47,7 +47,7 @@ test("history becomes forecasts, recommendations, bands, anomalies and suspects"
     await openReport(page, "Capacity");
     const rows = card(page, "What runs out first").getByRole("row");
     await expect(rows.nth(1)).toHaveText(/^orders.*full in \d+ days \(80 %: \d+ to \d+\)/);
-    await expect(rows.nth(2)).toHaveText(/^n1.*Disk usage: _var.*full in.*82.* %\+\d/);
+    await expect(rows.nth(2)).toHaveText(/^n1.*Disk usage of \/var.*full in.*82.* %\+\d/);
     await expect(page.getByRole("link", { name: /^new\b/ })).toBeHidden();
     await page.getByText(/not growing, \d+ without enough data/).click();
     await expect(page.getByRole("row", { name: /^new\b/ })).toContainText("not enough data");
@@ -58,7 +58,7 @@ test("history becomes forecasts, recommendations, bands, anomalies and suspects"
     await page.getByLabel("Kind of capacity").selectOption("disk");
     await expect(rows.nth(1)).toContainText("n1");
     await page.getByLabel("Growth scenario").selectOption("30%");
-    await expect(rows.filter({ hasText: /^n1.*_var/ })).toContainText("full now");
+    await expect(rows.filter({ hasText: /^n1.*\/var/ })).toContainText("full now");
   });
 
   await test.step("a chart has its anomaly and its usual range, which is loaded once", async () => {

@@ -3,7 +3,6 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { expect, type Page } from "@playwright/test";
 import { expandVariables } from "../src/api/promql";
-import { importDashboard } from "../src/pages/dashboards/grafana";
 import { interpolateQuery } from "../src/pages/dashboards/interpolate";
 import type { DashboardModel } from "../src/pages/dashboards/model";
 import { TEMPLATES } from "../src/pages/dashboards/templates";
@@ -100,10 +99,13 @@ test("a template can be edited and reset, and a Grafana dashboard imported", asy
 });
 
 test("the node accepts every query in the templates and Grafana dashboards", async ({ shop }) => {
-  const files = readdirSync(GRAFANA).map((name) => importDashboard(readFileSync(`${GRAFANA}/${name}`, "utf8")));
-  expect(files.flatMap(({ notes }) => notes.filter((note) => note.includes("was skipped")))).toEqual([]);
-  const boards = [...Object.values(TEMPLATES), ...files.map(({ board }) => board)];
-  expect(boards).toHaveLength(9);
+  const convert = (name: string): Promise<DashboardModel> =>
+    shop.request("POST", "/api/v1/dashboard/convert", JSON.parse(readFileSync(`${GRAFANA}/${name}`, "utf8")));
+  const files: DashboardModel[] = [];
+  for (const name of readdirSync(GRAFANA)) files.push(await convert(name));
+  expect(files.flatMap(({ panels }) => panels.flatMap(({ notes = [] }) => notes))).toEqual([]);
+  const boards = [...Object.values(TEMPLATES), ...files];
+  expect(boards).toHaveLength(11);
   // Some metrics exist only after the first check has run.
   const checked = {
     type: "ENDPOINT",

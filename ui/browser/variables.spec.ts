@@ -3,7 +3,12 @@
 import { expect } from "@playwright/test";
 import { test } from "./nodes";
 
-const stat = (title: string, expr: string, more = {}) => ({ type: "stat", title, targets: [{ expr }], ...more });
+const stat = (title: string, expr: string, more = {}) => ({
+  type: "stat",
+  title,
+  targets: [{ expr, instant: true }],
+  ...more,
+});
 const BOARD = {
   title: "Queues",
   templating: {

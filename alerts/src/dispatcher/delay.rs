@@ -96,7 +96,9 @@ fn of_group(
         let name = reader.receiver(&failing);
         Delay::prevented(format!("sending to {name} failed, retrying {retry}{error}"))
     } else if config.channels(&on_call.name).is_empty() {
-        Delay::prevented(format!("routed to {receiver}, which has no integrations"))
+        let is_person = config.is_unreachable_person(&on_call.name);
+        let reason = if is_person { "who cannot be paged" } else { "which has no integrations" };
+        Delay::prevented(format!("routed to {receiver}, {reason}"))
     } else if !group.has_waited {
         let next = when(group.next, alert, now);
         Delay::pending(format!("{receiver} will be notified {next} (group_wait)"))

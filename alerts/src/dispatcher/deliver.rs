@@ -3,7 +3,7 @@
 //! Invariant: an attempt is stored before it is made, and the next one waits until its outcome is known or it has timed
 //! out. So a resolve never overtakes its trigger.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use model::{Millis, ShardTime};
 
@@ -14,8 +14,8 @@ use super::{
     notification::receipt,
 };
 use crate::{
-    Alert, Channel, DispatchConfig, Fingerprint, Labels, NamedReceiver, Now, Polling, Quote,
-    TimelineEvent,
+    Alert, AlertSource, Channel, DispatchConfig, Fingerprint, Labels, NamedReceiver, Now, Polling,
+    Quote, TimelineEvent,
 };
 
 /// The fallback receiver is notified once an integration has been failing for this long.
@@ -195,7 +195,7 @@ impl Dispatcher {
             group_labels: group.labels.clone(),
             route_labels: Labels::new(),
             alerts,
-            secret: self.secret_of(group),
+            secret: self.link_key(group, &delivery.receiver),
             is_open: has_unlisted || !firing.is_empty(),
             is_late: firing.is_empty() && !delivery.has_heard,
             may_repeat: delivery.is_unsure,
@@ -289,7 +289,13 @@ impl Dispatcher {
             let to = integration.clone();
             let event = match outcome {
                 Outcome::Sent => {
-                    TimelineEvent::Sent { to, receiver: receiver.to_owned(), is_firing }
+                    // An alert that has left the receiver's scope is also sent as removed.
+                    let is_removed = !is_firing
+                        && ids
+                            .iter()
+                            .filter_map(|id| self.alerts.get(id))
+                            .all(|alert| alert.is_removed || !alert.may_reach(&integration.scope));
+                    TimelineEvent::Sent { to, receiver: receiver.to_owned(), is_firing, is_removed }
                 }
                 Outcome::NotSent(reason, _) | Outcome::Refused(reason) => {
                     TimelineEvent::NotSent { to, error: Quote::new(reason) }
@@ -298,14 +304,28 @@ impl Dispatcher {
                     TimelineEvent::MaybeSent { to, error: Quote::new(reason) }
                 }
             };
+            if is_firing && *outcome == Outcome::Sent {
+                self.record_page(&ids, now);
+            }
             for id in self.add_to_timelines(ids, now, &event) {
                 if let Some(incident) = self.incident_mut(id).filter(|_| *outcome == Outcome::Sent)
                 {
                     incident.notified.insert(receiver.to_owned());
-                    if is_firing {
-                        incident.record_page(now.wall);
-                    }
                 }
+            }
+        }
+    }
+
+    /// Counts a delivered notification once for each incident, fault and rule of its firing alerts.
+    fn record_page(&mut self, alerts: &Ids, now: Now) {
+        let mut sources: BTreeMap<u64, BTreeSet<AlertSource>> = BTreeMap::new();
+        for alert in alerts.iter().filter_map(|id| self.alerts.get(id)) {
+            sources.entry(alert.incident).or_default().extend(AlertSource::of(alert));
+        }
+        for (id, sources) in sources {
+            if let Some(incident) = self.incident_mut(id) {
+                incident.count_for_sources(sources, 1);
+                incident.record_page(now.wall);
             }
         }
     }
@@ -399,11 +419,5 @@ impl Dispatcher {
             .flat_map(|group| group.outlets.values())
             .filter(|delivery| delivery.owed.is_some())
             .count()
-    }
-
-    /// Returns the secret in a group's acknowledgement link.
-    #[must_use]
-    pub fn secret_of(&self, group: &Group) -> String {
-        digest(&format!("{} {}", self.head.secret, group.id))
     }
 }

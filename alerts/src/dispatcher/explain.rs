@@ -1,11 +1,13 @@
 //! Explains why an alert was or was not notified.
 
+use std::{collections::BTreeSet, iter::once};
+
 use model::{Millis, WallTime};
 
 use super::{Dispatcher, Group, Muter, delay};
 use crate::{
     Alert, DispatchConfig, Fingerprint, Labels, Mute, MuteReason, MuteSummary, NAME, NamedReceiver,
-    Reader, format_labels,
+    Reader, TEAM_PREFIX, format_labels,
 };
 
 /// Maximum number of alerts explained per request.
@@ -132,7 +134,7 @@ fn alert_reasons(
 ) -> Vec<String> {
     let mut lines = Vec::new();
     match alert.active {
-        None => lines.extend(alert.times().1.map(|at| format!("it ended at {at}"))),
+        None => lines.extend(alert.times().1.map(|at| format!("it ended at {}", at.readable()))),
         // A suppressed alert does not start to fire.
         Some(since) if !alert.is_firing() && alert.excuse.is_none() => lines.push(format!(
             "it has been pending for {}, and fires after {}{}",
@@ -177,6 +179,31 @@ fn alert_reasons(
     lines
 }
 
+/// Names the target of a route. That of a team's route is no receiver that users could look up.
+fn describe_target(receiver: &str) -> String {
+    let Some(team) = receiver.strip_prefix(TEAM_PREFIX) else {
+        return format!("the receiver {receiver}");
+    };
+    match team.split_once(':') {
+        Some((team, alerts)) => format!("the escalation for {alerts} of the team {team}"),
+        None => format!("the escalation of the team {team}"),
+    }
+}
+
+/// Returns the users in a group's steps who cannot be paged, and true if a step has any other target.
+fn unreachable_people<'a>(
+    group: &'a Group,
+    config: &'a DispatchConfig,
+    now: WallTime,
+) -> (BTreeSet<&'a str>, bool) {
+    let steps = config.escalation.escalations.get(&group.receiver).into_iter().flatten();
+    let targets = once(&group.receiver).chain(steps.map(|step| &step.notify));
+    let receivers = targets.map(|target| config.escalation.receiver(target, now));
+    let (unreachable, others): (BTreeSet<&str>, BTreeSet<&str>) =
+        receivers.partition(|receiver| config.is_unreachable_person(receiver));
+    (unreachable, !others.is_empty())
+}
+
 fn group_reasons(
     group: &Group,
     Explained { id: fingerprint, alert, is_withheld }: Explained<'_>,
@@ -195,32 +222,34 @@ fn group_reasons(
     let path = route.map_or("(since removed)", |route| &route.path);
     let mut lines = vec![if reader.sees_all() {
         format!(
-            "the route {path} sends it to the receiver {} (group labels: {}, alerts in the group: {})",
-            group.receiver,
+            "the route {path} sends it to {} (group labels: {}, alerts in the group: {})",
+            describe_target(&group.receiver),
             format_labels(&group.labels),
             group.members.len().max(1)
         )
     } else {
         // The route's matchers and the size of the group can describe other teams.
-        format!("a route sends it to the receiver {}", group.receiver)
+        format!("a route sends it to {}", describe_target(&group.receiver))
     }];
-    let steps = config.escalation.escalations.get(&group.receiver);
     let interval = group.route.and_then(|route| muter.time_interval(route));
     let is_withheld = is_withheld || interval.is_some();
-    let first = config.escalation.receiver(&group.receiver, now);
+    let (unreachable, has_others) = unreachable_people(group, config, now);
+    // Only deliveries record a group's alerts, so a group that could page no one looks new to a reader.
+    let is_waiting =
+        !group.has_waited && !is_withheld && has_others && !config.discards(&group.receiver);
     if let Some(reason) = &interval {
         lines.push(format!("that route is {}", delay::muted(muter, reason, reader, now)));
-    } else if let Some(route) = route.filter(|_| !group.has_waited && !is_withheld) {
+    } else if let Some(route) = route.filter(|_| is_waiting) {
         lines.push(format!(
             "the group is new, and waits {} for more alerts (group_wait); it is sent {}",
             route.group_wait,
             delay::when(group.next, alert, now)
         ));
-    } else if config.is_unreachable_person(first) {
-        lines.extend(config.reach(first, reader.scope).err());
-    } else if config.discards(&group.receiver) {
+    } else if unreachable.is_empty() && config.discards(&group.receiver) {
         lines.push(format!("the receiver {} has no integrations", group.receiver));
     }
+    let visible = unreachable.iter().filter(|one| reader.scope.contains(config.scope_of(one)));
+    lines.extend(visible.filter_map(|person| config.reach(person, reader.scope).err()));
     let default = config.routing.default_receiver().filter(|name| *name != group.receiver);
     let on_call = default.map(|name| config.escalation.receiver(name, now));
     let is_notified = |name: &&str| {
@@ -250,7 +279,7 @@ fn group_reasons(
                 reader.delivery_error(&integration, error)
             )),
             (_, Some(at)) if delivery.told.contains(&fingerprint) && alert.is_firing() => {
-                Some(format!("{name} was notified at {}", at.wall))
+                Some(format!("{name} was notified at {}", at.wall.readable()))
             }
             _ if is_withheld && alert.is_firing() => None,
             _ if delivery.owed.is_some() => Some(format!("{name} is being notified")),
@@ -260,15 +289,25 @@ fn group_reasons(
             _ => None,
         });
     }
-    let next = steps.and_then(|steps| steps.get(group.steps));
-    let next = next.filter(|_| group.paged.is_some() && !is_withheld);
-    lines.extend(next.map(|step| {
-        let receiver = NamedReceiver::of(config.escalation.receiver(&step.notify, now), config);
-        format!(
-            "{} will be notified unless it is acknowledged within {}",
-            reader.receiver(&receiver),
-            step.after
-        )
-    }));
+    if group.paged.is_some() && !is_withheld {
+        lines.extend(next_step(group, config, reader, now));
+    }
     lines
+}
+
+/// Describes a group's next escalation step, unless its user cannot be paged.
+fn next_step(
+    group: &Group,
+    config: &DispatchConfig,
+    reader: Reader<'_>,
+    now: WallTime,
+) -> Option<String> {
+    let step = config.escalation.escalations.get(&group.receiver)?.get(group.steps)?;
+    let receiver = config.escalation.receiver(&step.notify, now);
+    if config.is_unreachable_person(receiver) {
+        return None;
+    }
+    let receiver = NamedReceiver::of(receiver, config);
+    let name = reader.receiver(&receiver);
+    Some(format!("{name} will be notified unless it is acknowledged within {}", step.after))
 }

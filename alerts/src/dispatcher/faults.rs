@@ -102,6 +102,14 @@ impl Alert {
         Some(if one.is_critical_now() { Severity::Critical } else { Severity::Warning })
     }
 
+    /// Returns the codes and subjects of its most severe open faults, which are those that it notifies for.
+    pub(crate) fn worst_faults(&self) -> Vec<(&str, Option<&str>)> {
+        let open = self.faults.iter().flatten().filter(|one| one.ended_at.is_none());
+        let has_critical = open.clone().any(KnownFault::is_critical_now);
+        let worst = open.filter(|one| one.is_critical_now() == has_critical);
+        worst.map(|one| (one.code.as_str(), one.subject.as_deref())).collect()
+    }
+
     /// Forgets the faults that have ended or improved, which an acknowledgement that is given now does not cover.
     pub(super) fn forget_past_faults(&mut self) {
         let Some(known) = &mut self.faults else { return };

@@ -229,7 +229,8 @@ impl Dispatcher {
             let to = NamedReceiver::of(receiver, config);
             let is_early = waited < step.after;
             let after = if is_early { Millis::from_secs(waited.0 / 1_000) } else { step.after };
-            let event = TimelineEvent::Escalated { to, after };
+            let is_unreachable = config.is_unreachable_person(receiver);
+            let event = TimelineEvent::Escalated { to, after, is_unreachable };
             self.add_to_timelines(group.members.iter().copied(), now, &event);
         }
         group.escalated_after = steps.iter().take(group.steps).map(|step| step.after).max();

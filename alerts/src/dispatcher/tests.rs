@@ -4,6 +4,7 @@ mod escalation;
 mod faults;
 mod follow_up;
 mod inheritance;
+mod link;
 mod mutes;
 mod upgrade;
 

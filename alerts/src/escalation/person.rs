@@ -36,6 +36,12 @@ impl Person {
         Some(Self { user: user.to_owned(), scope: scope.clone(), receiver })
     }
 
+    /// Returns the user whose [`Self::receiver`] has this name.
+    #[must_use]
+    pub fn user_of(receiver: &str) -> Option<&str> {
+        receiver.strip_prefix(Self::PREFIX)?.split(' ').next().filter(|user| !user.is_empty())
+    }
+
     /// Returns `user:NAME`.
     #[must_use]
     pub fn written(&self) -> String {

@@ -88,11 +88,14 @@ impl Incident {
             ("State", Some(self.state().to_owned())),
             ("Cause", Some(findings.name_of(&self.cause))),
             ("Severity", Some(self.severity.clone())),
-            ("Began", Some(self.started.to_string())),
-            ("Ended", self.ended.map(|ended| ended.wall.to_string())),
+            ("Began", Some(self.started.readable())),
+            ("Ended", self.ended.map(|ended| ended.wall.readable())),
             ("Duration", Some(self.duration(now).to_string())),
             ("Notified", Some(Vec::from_iter(self.notified.iter().cloned()).join(", "))),
-            ("Acknowledged by", acknowledged.map(|(by, at)| format!("{by}, first at {at}"))),
+            (
+                "Acknowledged by",
+                acknowledged.map(|(by, at)| format!("{by}, first at {}", at.readable())),
+            ),
             ("Assignee", self.assignee.clone()),
             ("Runbook", self.runbook.clone()),
         ]
@@ -105,12 +108,12 @@ impl Incident {
 }
 
 fn note_line(note: &Note) -> String {
-    format!("{} {}: {}", note.at, note.by, note.text)
+    format!("{} {}: {}", note.at.readable(), note.by, note.text)
 }
 
 fn timeline_line(entry: &TimelineEntry) -> String {
     let times = if entry.times > 1 { format!(" ({} times)", entry.times) } else { String::new() };
-    format!("{} {}{times}", entry.at, entry.text)
+    format!("{} {}{times}", entry.at.readable(), entry.text)
 }
 
 /// Escapes text for Markdown. An underscore inside a word needs no escaping.

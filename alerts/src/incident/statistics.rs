@@ -1,18 +1,15 @@
-//! Response times and pages of the incidents that started in one month.
+//! Response times and pages of the incidents that started in one period.
 
 use std::{
     cmp::{Ordering, Reverse},
     collections::BTreeMap,
+    ops::Range,
 };
 
-use jiff::{
-    Timestamp,
-    civil::{Date, DateTime},
-    tz::TimeZone,
-};
+use jiff::{Timestamp, civil::DateTime, tz::TimeZone};
 use model::{Millis, WallTime};
 
-use super::Incident;
+use super::{AlertSource, Incident};
 
 /// The offset of every time zone is a multiple of this many milliseconds.
 const QUARTER_HOUR: i64 = 15 * 60 * 1_000;
@@ -20,18 +17,20 @@ const DAY: i64 = 96 * QUARTER_HOUR;
 /// Beyond this many entries, a page is counted at the same time of an earlier day. That adds at most 96 entries.
 const MAX_EXACT_PAGES: usize = 100;
 /// Local hours that are not night.
-const DAYTIME: std::ops::Range<i8> = 7..22;
+const DAYTIME: Range<i8> = 7..22;
 /// Number of causes listed per team.
 const MAX_NOISIEST: usize = 5;
+/// Number of faults and rules listed per team.
+const MAX_NOISIEST_SOURCES: usize = 10;
 
-/// Collects the statistics of one month.
+/// Collects the statistics of one period.
 #[derive(Debug)]
 pub struct Statistics {
-    month: Date,
+    period: Range<WallTime>,
     zone: TimeZone,
     by: String,
     teams: BTreeMap<Option<String>, Tally>,
-    /// False if incidents of the month may have been deleted.
+    /// False if incidents of the period may have been deleted.
     pub is_complete: bool,
 }
 
@@ -41,6 +40,7 @@ struct Tally {
     until_resolved: Vec<Millis>,
     pages_at_night: u64,
     causes: BTreeMap<String, CauseStatistics>,
+    sources: BTreeMap<AlertSource, SourceStatistics>,
 }
 
 /// The statistics of the incidents that share a label value.
@@ -62,6 +62,19 @@ pub struct TeamStatistics {
     pub pages_at_night: u64,
     /// The causes with the most pages.
     pub noisiest: Vec<CauseStatistics>,
+    /// The faults and rules with the most pages.
+    pub noisiest_sources: Vec<SourceStatistics>,
+}
+
+/// The incidents and pages of one fault or rule.
+#[derive(Debug, PartialEq, Eq)]
+pub struct SourceStatistics {
+    /// The fault or rule.
+    pub source: AlertSource,
+    /// Number of incidents in which it took part.
+    pub incidents: u64,
+    /// Number of delivered firing notifications that were about it.
+    pub pages: u64,
 }
 
 /// The incidents and pages of one cause.
@@ -91,7 +104,7 @@ impl Incident {
     }
 
     /// Returns `pages`. For an incident of version 0.3.0, returns those that its timeline still has.
-    fn known_pages(&self) -> Vec<(WallTime, u64)> {
+    pub(super) fn known_pages(&self) -> Vec<(WallTime, u64)> {
         if !self.pages.is_empty() {
             return self.pages.clone();
         }
@@ -101,19 +114,25 @@ impl Incident {
 }
 
 impl Statistics {
-    /// Starts the statistics of the month that contains `day`, per value of the label `by`.
+    /// Starts the statistics of a period, per value of the label `by`. `zone` is that of the nights.
     #[must_use]
-    pub fn new(day: Date, zone: TimeZone, by: String) -> Self {
-        Self { month: day.first_of_month(), zone, by, teams: BTreeMap::new(), is_complete: true }
+    pub fn new(period: Range<WallTime>, zone: TimeZone, by: String) -> Self {
+        Self { period, zone, by, teams: BTreeMap::new(), is_complete: true }
     }
 
-    /// Returns whether a time is before, in or after the month.
+    /// Returns whether a time is before, in or after the period.
     #[must_use]
     pub fn compare(&self, at: WallTime) -> Ordering {
-        local(&self.zone, at).date().first_of_month().cmp(&self.month)
+        if self.period.contains(&at) {
+            Ordering::Equal
+        } else if at < self.period.start {
+            Ordering::Less
+        } else {
+            Ordering::Greater
+        }
     }
 
-    /// Counts an incident with all its pages, if it started in the month.
+    /// Counts an incident with all its pages, if it started in the period.
     pub fn add(&mut self, incident: &Incident) {
         if self.compare(incident.started).is_ne() {
             return;
@@ -131,6 +150,15 @@ impl Statistics {
                 tally.pages_at_night += count;
             }
         }
+        if incident.is_manual() {
+            return;
+        }
+        for (source, pages) in incident.known_sources().iter() {
+            let empty = || SourceStatistics { source: source.clone(), incidents: 0, pages: 0 };
+            let total = tally.sources.entry(source.clone()).or_insert_with(empty);
+            total.incidents += 1;
+            total.pages += pages;
+        }
     }
 
     /// Returns the result, ordered by team.
@@ -139,6 +167,9 @@ impl Statistics {
         let summarize = |(team, tally): (Option<String>, Tally)| {
             let mut causes: Vec<_> = tally.causes.into_values().collect();
             causes.sort_by_key(|one| Reverse((one.pages, one.incidents)));
+            let mut sources: Vec<_> = tally.sources.into_values().collect();
+            sources.sort_by_key(|one| Reverse((one.pages, one.incidents)));
+            sources.truncate(MAX_NOISIEST_SOURCES);
             TeamStatistics {
                 team,
                 incidents: causes.iter().map(|one| one.incidents).sum(),
@@ -148,6 +179,7 @@ impl Statistics {
                 pages: causes.iter().map(|one| one.pages).sum(),
                 pages_at_night: tally.pages_at_night,
                 noisiest: causes.into_iter().take(MAX_NOISIEST).collect(),
+                noisiest_sources: sources,
             }
         };
         self.teams.into_iter().map(summarize).collect()
@@ -174,17 +206,18 @@ mod tests {
     }
 
     #[test]
-    fn months_and_nights_follow_the_time_zone() {
+    fn only_the_period_counts_and_nights_follow_the_time_zone() {
         // Kolkata is 5:30 ahead of UTC.
         let zone = TimeZone::get("Asia/Kolkata").unwrap();
-        let mut statistics =
-            Statistics::new(jiff::civil::date(2027, 2, 9), zone, "team".to_owned());
+        let period = time("2027-01-31T18:30:00Z")..time("2027-02-03T00:00:00Z");
+        let mut statistics = Statistics::new(period, zone, "team".to_owned());
         for (started, seconds) in [
             ("2027-01-31T18:29:00Z", 1),
             ("2027-01-31T18:30:00Z", 10),
             ("2027-02-02T01:29:00Z", 20),
             ("2027-02-02T01:30:00Z", 40),
             ("2027-02-02T16:30:00Z", 900),
+            ("2027-02-03T00:00:00Z", 1),
         ] {
             let started = time(started);
             let taken_at = Some(started.plus(Millis::from_secs(seconds)));
@@ -196,6 +229,26 @@ mod tests {
         assert_eq!((team.incidents, team.pages, team.pages_at_night), (4, 4, 3));
         assert_eq!(team.time_to_acknowledge, Some(Millis::from_secs(30)));
         assert_eq!(team.time_to_resolve, None);
+    }
+
+    #[test]
+    fn a_rule_adds_up_its_pages_over_all_resources() {
+        let rule = AlertSource::Rule { group: "shop".to_owned(), name: "Slow".to_owned() };
+        let other = AlertSource::Alert("Backup".to_owned());
+        let mut statistics =
+            Statistics::new(WallTime(0)..WallTime(DAY), TimeZone::UTC, "team".to_owned());
+        for (cause, source, pages) in [("db:a", &rule, 2), ("db:b", &rule, 2), ("db:a", &other, 3)]
+        {
+            let sources = vec![(source.clone(), pages)];
+            statistics.add(&Incident { cause: cause.to_owned(), sources, ..Incident::default() });
+        }
+        assert_eq!(
+            statistics.into_teams().remove(0).noisiest_sources,
+            [
+                SourceStatistics { source: rule, incidents: 2, pages: 4 },
+                SourceStatistics { source: other, incidents: 1, pages: 3 },
+            ]
+        );
     }
 
     #[test]

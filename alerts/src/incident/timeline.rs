@@ -59,9 +59,20 @@ pub enum TimelineEvent {
     /// A route leads to a receiver without integrations.
     Discarded { to: NamedReceiver },
     /// An escalation step was reached.
-    Escalated { to: NamedReceiver, after: Millis },
+    Escalated {
+        to: NamedReceiver,
+        after: Millis,
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        is_unreachable: bool,
+    },
     /// A notification reached an integration of `receiver`.
-    Sent { to: NamedReceiver, receiver: String, is_firing: bool },
+    Sent {
+        to: NamedReceiver,
+        receiver: String,
+        is_firing: bool,
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        is_removed: bool,
+    },
     /// An attempt failed.
     NotSent { to: NamedReceiver, error: Quote },
     /// The outcome of an attempt is unknown.
@@ -151,8 +162,15 @@ impl TimelineEvent {
             Self::Discarded { to } => {
                 format!("routed to {}, which has no integrations", reader.receiver(to))
             }
-            Self::Escalated { to, after } => {
+            Self::Escalated { to, after, is_unreachable: true } => format!(
+                "not escalated to {} after {after}: the user cannot be paged",
+                reader.receiver(to)
+            ),
+            Self::Escalated { to, after, is_unreachable: false } => {
                 format!("escalated to {} after {after}", reader.receiver(to))
+            }
+            Self::Sent { to, is_removed: true, .. } => {
+                format!("sent to {}: removed", reader.receiver(to))
             }
             Self::Sent { to, is_firing, .. } => {
                 let state = if *is_firing { "firing" } else { "resolved" };

@@ -30,10 +30,15 @@ pub(super) enum Subject {
     Team(String),
     Incident(u64),
     Resource(ResourceId),
+    /// The group of an acknowledgement link.
+    Group(String),
 }
 
 impl Subject {
     pub(super) fn of_path(path: &str) -> Option<Self> {
+        if let Some(id) = path.strip_prefix("/acknowledge/") {
+            return Some(Self::Group(id.to_owned()));
+        }
         let segments: Vec<&str> = path.strip_prefix("/api/v1/")?.splitn(4, '/').collect();
         let decoded = |text: &str| Some(percent_decode_str(text).decode_utf8().ok()?.into_owned());
         match segments[..] {
@@ -67,6 +72,17 @@ impl Subject {
                 let found = pager.incident(&everything, *number).await.ok().flatten();
                 candidates.retain(|rights| {
                     found.as_ref().is_some_and(|(it, _)| it.is_within(&rights.scope.team()))
+                });
+            }
+            Self::Group(id) => {
+                let Some(pager) = &api.hooks().pager else { return };
+                let Ok((dispatcher, _)) = pager.local_state().await else { return };
+                let groups = dispatcher.groups().filter(|group| group.id == *id);
+                let members = groups.flat_map(|group| &group.members);
+                let alerts: Vec<_> = members.filter_map(|id| dispatcher.alert(*id)).collect();
+                candidates.retain(|rights| {
+                    let scope = rights.scope.team();
+                    alerts.iter().any(|alert| alert.is_within(&scope))
                 });
             }
         }
@@ -139,6 +155,7 @@ mod tests {
             ("/api/v1/teams/shop/members/ann", Some(Subject::Team("shop".to_owned()))),
             ("/api/v1/incidents/7/acknowledgement", Some(Subject::Incident(7))),
             ("/api/v1/infrastructure/resources/host%3Aa/events", resource),
+            ("/acknowledge/1f", Some(Subject::Group("1f".to_owned()))),
             ("/api/v1/incidents/statistics", None),
             ("/api/v1/teams", None),
         ] {

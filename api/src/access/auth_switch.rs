@@ -42,7 +42,7 @@ pub(crate) async fn enable_auth(
     delete, path = "/api/v1/auth", tag = "access", operation_id = "disableAuth",
     responses(
         (status = 204, description = "The request is stored, or authentication is already off"),
-        (status = 409, description = "The node's file has `auth`", body = ProblemView, content_type = "application/problem+json"),
+        (status = 409, description = "The node's file has `auth`, or other machines can reach the node", body = ProblemView, content_type = "application/problem+json"),
     )
 )]
 pub(crate) async fn disable_auth(
@@ -66,6 +66,11 @@ pub(crate) async fn disable_auth(
     if (is_required || before == AuthSwitch::On) && !is_local {
         let detail = "run this on a node: bellwether --server unix:DATA_DIR auth disable";
         return Err(ApiError::new(Kind::Forbidden, detail));
+    }
+    if api.hooks().access.as_ref().is_some_and(|access| access.is_exposed) {
+        let detail = "other machines can reach this node, so it needs sign-in; first set `listen.http` and \
+                      `listen.grpc` to 127.0.0.1, and restart it";
+        return Err(ApiError::new(Kind::Conflict, detail));
     }
     let object = Object { name: "auth", before: json!(before), after: json!(AuthSwitch::Off) };
     api.write_audit_record(object).await?;

@@ -293,7 +293,8 @@ async fn describe_resource(
     row: Arc<Resource>,
     alerts: &[Explanation],
 ) -> Result<String, ApiError> {
-    let mut text = format!("{} is {} since {}", row.id(), row.status(), row.state.health_since);
+    let mut text =
+        format!("{} is {} since {}", row.id(), row.status(), row.state.health_since.readable());
     if row.status() == HealthStatus::Unknown && alerts.is_empty() {
         text += if row.spec.check.ttl().is_some() {
             "; an alert fires once its ttl has passed without a report"

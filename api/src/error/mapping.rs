@@ -30,6 +30,11 @@ impl From<ProposeError> for ApiError {
             ProposeError::NotLeader { leader: None, .. } => {
                 format!("{error}; nothing was changed, so it is safe to retry. {NO_QUORUM}")
             }
+            ProposeError::NotLeader { shard, .. } => {
+                format!(
+                    "shard {shard} has a new leader; nothing was changed, so it is safe to retry"
+                )
+            }
             other => format!("{other}; nothing was changed, so it is safe to retry"),
         };
         Self::new(kind, detail)

@@ -89,7 +89,7 @@ impl ResourceService for Resources {
             let key = convert::key(&metadata)?;
             let body = document::to_json(message.declaration.unwrap_or_default());
             let expected = precondition(message.precondition).into();
-            let declared = resources::declare(api, &id, expected, &key, &body).await;
+            let declared = resources::declare(api, &id, expected, &key, &body, None).await;
             let named = |pointer: &str| convert::field_path("declaration", pointer);
             let declared = declared.map_err(|error| error.map_pointers(named))?;
             let Declared { outcome, row, headers } = declared;

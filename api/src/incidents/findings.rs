@@ -40,8 +40,6 @@ fn describe_causes(view: &CausesView) -> Findings {
     let changes = |is_related: bool| -> Vec<String> {
         view.changes.iter().filter(|one| one.related == is_related).map(describe_change).collect()
     };
-    let suspects =
-        view.suspects.iter().map(|one| format!("{}: {}", name_of(&one.resource_id), one.summary));
     let similar = view.similar.iter().map(|one| {
         (one.id, format!("{} at {}: {} ({})", one.id, one.started_at, one.title, one.reason))
     });
@@ -51,7 +49,7 @@ fn describe_causes(view: &CausesView) -> Findings {
         caveats.push(format!("Only {listed} of {} changes are listed.", view.total_changes));
     }
     Findings {
-        likely_causes: suspects.collect(),
+        likely_causes: view.likely_causes(describe_change),
         related_changes: changes(true),
         other_changes: changes(false),
         similar: similar.collect(),
@@ -90,7 +88,7 @@ mod tests {
             "incident": 2, "from": "08:00", "to": "09:00", "resources": [], "total_changes": 3,
             "changes": [
                 {"at": "08:58", "kind": "deployment", "resource_id": null, "summary": "Release 42",
-                 "related": true, "url": "https://ci.example/42"},
+                 "related": true, "is_likely_cause": true, "url": "https://ci.example/42"},
                 {"at": "08:30", "kind": "scaling", "resource_id": "service:a", "summary": "3 to 1",
                  "related": false},
             ],
@@ -100,6 +98,7 @@ mod tests {
         let findings = describe_causes(&serde_json::from_value(view).unwrap());
         let report = Incident::default().report(&[], &findings, WallTime(0));
         for expected in [
+            "## Likely cause\n\n- 08:58 deployment: Release 42 (https://ci.example/42)\n\n",
             "## Related changes\n\n- 08:58 deployment: Release 42 (https://ci.example/42)\n\n",
             "## Other changes\n\n- 08:30 scaling of Ads: 3 to 1\n\n",
             "## Similar incidents\n\n- 1 at 07:00: db is down (same suspect)\n",

@@ -20,7 +20,7 @@ use super::{
     RESOURCES,
     admission::admit,
     declaration,
-    preserve::{restore_hidden_dependencies, restore_secrets, seal},
+    preserve::{copy_secrets, restore_hidden_dependencies, restore_secrets, seal},
     quota, references,
     write::{ADJUSTMENT_HINT, OWNER, Written, audited, unexpected},
 };
@@ -31,7 +31,7 @@ use crate::{
     headers::{EntityTag, Expected, ForwardedPrefix, IdempotencyKey, WriteCondition},
     path::ResourcePath,
     ping::url::BaseUrl,
-    query::NoQuery,
+    query::Query,
     state::ApiState,
     view::{resource_view, with_change},
 };
@@ -42,6 +42,8 @@ use crate::{
     operation_id = "putResource", request_body = Declaration,
     params(
         ("id" = String, Path, description = "Resource id", max_length = 200,
+            pattern = "^[A-Za-z0-9._:@-]{1,200}$"),
+        ("clone_of" = Option<String>, Query, description = "Id of a resource that the caller may edit. Each `***` in the check takes its value from there, if the server and the agent are the same", max_length = 200,
             pattern = "^[A-Za-z0-9._:@-]{1,200}$"),
         ("If-Match" = Option<String>, Header, description = "An ETag: write only if the resource still has that generation. `*`: write only if it exists", format = "entity-tag"),
         ("If-None-Match" = Option<String>, Header, description = "`*`: write only if the resource does not exist", format = "asterisk"),
@@ -60,10 +62,13 @@ pub(crate) async fn put_resource(
     WriteCondition(expected): WriteCondition,
     key: IdempotencyKey,
     (proxy_prefix, base): (ForwardedPrefix, BaseUrl),
-    _: NoQuery,
+    mut query: Query,
     JsonBody(body): JsonBody,
 ) -> Result<Response, ApiError> {
-    let Declared { outcome, row, mut headers } = declare(&api, &id, expected, &key, &body).await?;
+    let clone_of = query.take("clone_of", str::parse::<ResourceId>);
+    query.finish()?;
+    let Declared { outcome, row, mut headers } =
+        declare(&api, &id, expected, &key, &body, clone_of.as_ref()).await?;
     headers.insert(ETAG, EntityTag::of(&row.resource).value());
     let status = if outcome == DeclareOutcome::Created {
         headers.insert(LOCATION, location_header(&proxy_prefix, &id));
@@ -75,6 +80,9 @@ pub(crate) async fn put_resource(
     let view = with_change(resource_view(&row, api.kinds()), outcome);
     let mut view = ResourceView { ping_url, ..view };
     view.problems.extend(references::problems(&api, &row.resource));
+    if status == StatusCode::CREATED {
+        view.problems.extend(references::similar_id(&api, &id));
+    }
     if let Some(configuration) = &api.hooks().configuration {
         let unmet = Box::pin(configuration.unmet_needs(&row.resource.spec)).await;
         view.problems.extend(unmet.into_iter().map(|detail| FieldView {
@@ -93,13 +101,14 @@ pub(crate) struct Declared {
     pub(crate) headers: HeaderMap,
 }
 
-/// Declares a resource from a JSON document.
+/// Declares a resource from a JSON document. Its hidden values are those of `clone_of`, or else its own.
 pub(crate) async fn declare(
     api: &ApiState,
     id: &ResourceId,
     expected: Expected,
     key: &IdempotencyKey,
     body: &Value,
+    clone_of: Option<&ResourceId>,
 ) -> Result<Declared, ApiError> {
     let precondition = expected.precondition(api, id).await?;
     let mut spec = declaration::read(api, id, body)?;
@@ -107,6 +116,9 @@ pub(crate) async fn declare(
     restore_hidden_dependencies(api, &mut spec)?;
     admit(api, &spec)?;
     quota::check(api, &[&spec], 0)?;
+    if let Some(original) = clone_of {
+        Box::pin(copy_secrets(api, &mut spec, original)).await?;
+    }
     let precondition = restore_secrets(api, &mut spec, precondition).await?;
     seal(api, vec![&mut spec]).await?;
     let audit_record = audited(api, id, Some(&spec));

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use model::{CheckSpec, Resource, ResourceSpec, redact::Hiding};
+use model::{CheckSpec, Resource, ResourceId, ResourceSpec, redact::Hiding};
 use raft::{Consistency, Precondition, Row};
 
-use super::PUT_RESOURCE;
+use super::{PUT_RESOURCE, find, write::OWNER};
 use crate::{
     access::HIDDEN_PARENTS,
     error::{ApiError, Kind},
@@ -77,6 +77,30 @@ pub(super) async fn restore_secrets(
         }
         _ => expected,
     })
+}
+
+/// Gives a clone the secrets of its original. Only a caller who could change the original in the same way gets them.
+pub(super) async fn copy_secrets(
+    api: &ApiState,
+    spec: &mut ResourceSpec,
+    original: &ResourceId,
+) -> Result<(), ApiError> {
+    if !api.kinds().has_redacted(&spec.check) {
+        return Ok(());
+    }
+    let (_, row) = find(api, original, Consistency::Linearizable).await?;
+    let may_edit = row.resource.identity.owner == OWNER
+        && api.caller().may_call_on(PUT_RESOURCE, &row.resource.owner_labels());
+    if !may_edit {
+        let detail = format!(
+            "the keys of {original} are not copied, because you cannot edit it through the API; write each value in \
+             place of its `***`"
+        );
+        return Err(ApiError::new(Kind::Forbidden, detail));
+    }
+    let row = with_keys(api, Some(row)).await?;
+    let previous = row.as_ref().and_then(|row| previous_check(&row.resource, spec));
+    configuration::restore_check(api.kinds(), &mut spec.check, previous).map_err(ApiError::invalid)
 }
 
 /// Returns the check from which secrets may be restored. An agent receives them, so it counts as a destination.

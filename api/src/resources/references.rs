@@ -77,6 +77,18 @@ pub(super) fn problems(api: &ApiState, resource: &Resource) -> Vec<FieldView> {
     views.collect()
 }
 
+/// Warns if the caller can see a resource whose id differs from this one only in letter case.
+pub(super) fn similar_id(api: &ApiState, id: &ResourceId) -> Option<FieldView> {
+    let all = api.shards().local_ignoring_case(id);
+    let other =
+        all.iter().find(|row| row.id() != id && api.caller().scope().contains(&row.spec))?;
+    let detail = format!(
+        "{} already exists, and differs only in letter case; delete one if they are the same",
+        other.id()
+    );
+    Some(FieldView { pointer: "/name".to_owned(), detail, code: None })
+}
+
 /// Waits for what other nodes have acknowledged. Without a quorum, the local replicas decide.
 async fn catch_up(api: &ApiState) {
     let _ = timeout(CATCH_UP_TIMEOUT, api.shards().caught_up()).await;

@@ -60,6 +60,11 @@ pub(crate) fn parse_time(text: &str) -> Result<i64, &'static str> {
 }
 
 impl Span {
+    /// Creates a range with a resolution, all in milliseconds.
+    pub(crate) fn of_steps(steps: Steps) -> Self {
+        Self { from: Some(steps.start), to: Some(steps.end), step: Some(steps.step) }
+    }
+
     pub(crate) fn read(query: &mut Query) -> Self {
         let step = |text: &str| {
             let span: Option<Millis> =

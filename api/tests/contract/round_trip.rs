@@ -151,6 +151,22 @@ async fn inline_secret_is_redacted_and_survives_a_round_trip() {
 }
 
 #[tokio::test]
+async fn a_clone_gets_the_secret_of_its_original_only_for_the_same_server() {
+    let app = App::start().await;
+    let check = |url: &str, key: &str| json!({"http": {"url": url, "headers": {"X-Api-Key": key}}});
+    let declaration = |url: &str, key: &str| json!({"type": "ENDPOINT", "name": "a", "interval": "1h", "check": check(url, key)});
+    let original = declaration("http://127.0.0.1:9/a", "k3y");
+    assert_eq!(app.json("PUT", &format!("{RESOURCES}/x:a"), &[], &original).await.status, 201);
+
+    let path = format!("{RESOURCES}/x:b?clone_of=x:a");
+    app.json("PUT", &path, &[], &declaration("http://127.0.0.2:9/b", "***")).await.problem(400);
+    let put = app.json("PUT", &path, &[], &declaration("http://127.0.0.1:9/b", "***")).await;
+    assert!(put.status == 201 && !put.text().contains("k3y"), "{}", put.text());
+    let row = app.shards.get(&"x:b".parse().unwrap(), Default::default()).await.unwrap().value;
+    assert_eq!(row.unwrap().resource.spec.check.to_json(), check("http://127.0.0.1:9/b", "k3y"));
+}
+
+#[tokio::test]
 async fn redacted_secret_is_not_restored_for_another_agent() {
     let (app, path) = (App::start().await, format!("{RESOURCES}/x:a"));
     let declaration = json!({"type": "ENDPOINT", "name": "a", "probe_agent": "web1",
@@ -164,4 +180,15 @@ async fn redacted_secret_is_not_restored_for_another_agent() {
     read["probe_agent"] = json!("web2");
     app.json("PUT", &path, &[], &read).await.problem(400);
     app.json("PUT", RESOURCES, &[], &json!([read])).await.problem(400);
+}
+
+#[tokio::test]
+async fn a_new_id_that_differs_only_in_letter_case_is_accepted_with_a_warning() {
+    let app = App::start().await;
+    let declaration = json!({"type": "SERVICE", "name": "a", "check": {"push": {"ttl": "1h"}}});
+    for (id, warns) in [("x:GitHub", false), ("x:git", false), ("x:github", true)] {
+        let put = app.json("PUT", &format!("{RESOURCES}/{id}"), &[], &declaration).await;
+        assert_eq!(put.status, 201);
+        assert_eq!(put.text().contains("x:GitHub already exists"), warns, "{}", put.text());
+    }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use alerts::{Explanation, Incident, TeamStatistics};
+use alerts::{Explanation, Incident};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -289,82 +289,6 @@ pub struct AssignmentView {
     /// Name of the user. Ignored for authenticated callers, whose own name is used.
     #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]+$", max_length = 100)]
     pub by: Option<String>,
-}
-
-/// Statistics of the incidents that started in one month.
-#[derive(Serialize, Deserialize, ToSchema)]
-#[schema(as = IncidentStatistics)]
-pub struct StatisticsView {
-    /// The month, such as `2027-01`.
-    pub month: String,
-    /// The label by which incidents are grouped.
-    pub by: String,
-    /// The time zone of the month and of its nights.
-    pub time_zone: String,
-    /// False if incidents of this month may no longer be retained, so that the numbers are too low.
-    pub is_complete: bool,
-    /// One item per value of the label.
-    pub items: Vec<TeamStatisticsView>,
-    /// Display names of the causes that are resources, by id. Where one is missing, show the id.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub names: BTreeMap<String, String>,
-}
-
-/// Statistics of the incidents that share a label value.
-#[derive(Serialize, Deserialize, ToSchema)]
-#[schema(as = TeamIncidentStatistics)]
-pub struct TeamStatisticsView {
-    /// The value of the label; null for incidents without it, or with several values.
-    #[schema(required)]
-    pub team: Option<String>,
-    /// Number of incidents.
-    pub incidents: u64,
-    /// Number of incidents that were acknowledged.
-    pub acknowledged: u64,
-    /// Median time from the start to the first acknowledgement; null if none was acknowledged.
-    #[schema(required)]
-    pub median_seconds_to_acknowledge: Option<u64>,
-    /// Median duration of the resolved incidents; null if none is resolved.
-    #[schema(required)]
-    pub median_seconds_to_resolve: Option<u64>,
-    /// Number of firing notifications that reached a receiver.
-    pub pages: u64,
-    /// Number of those from 22:00 to 07:00.
-    pub pages_at_night: u64,
-    /// The five causes with the most pages.
-    pub noisiest: Vec<NoisyCauseView>,
-}
-
-/// The incidents and pages of one cause.
-#[derive(Serialize, Deserialize, ToSchema)]
-#[schema(as = NoisyCause)]
-pub struct NoisyCauseView {
-    /// The `cause` of the incidents.
-    pub cause: String,
-    /// Number of incidents.
-    pub incidents: u64,
-    /// Number of firing notifications that reached a receiver.
-    pub pages: u64,
-}
-
-impl From<TeamStatistics> for TeamStatisticsView {
-    fn from(team: TeamStatistics) -> Self {
-        let noisiest = team.noisiest.into_iter().map(|one| NoisyCauseView {
-            cause: one.cause,
-            incidents: one.incidents,
-            pages: one.pages,
-        });
-        Self {
-            team: team.team,
-            incidents: team.incidents,
-            acknowledged: team.acknowledged,
-            median_seconds_to_acknowledge: team.time_to_acknowledge.map(|time| time.0 / 1_000),
-            median_seconds_to_resolve: team.time_to_resolve.map(|time| time.0 / 1_000),
-            pages: team.pages,
-            pages_at_night: team.pages_at_night,
-            noisiest: noisiest.collect(),
-        }
-    }
 }
 
 /// Explains why a notification was or was not sent.

@@ -24,7 +24,7 @@ pub struct CausesView {
     /// Ids of up to 20 resources that show the symptom. Empty if the request concerns no particular resource.
     pub resources: Vec<String>,
     /// Up to 50 recorded changes: those of related resources first. In each group, changes of health and of declarations
-    /// come last; otherwise the newest is first.
+    /// come last; otherwise the newest is first. An incident lists only changes that may have caused it.
     pub changes: Vec<RecordedChangeView>,
     /// Number of changes that were found, including those that are not listed.
     pub total_changes: usize,
@@ -37,6 +37,19 @@ pub struct CausesView {
     /// Display names of the resources, by id. Where one is missing, show the id.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub names: BTreeMap<String, String>,
+}
+
+impl CausesView {
+    /// Describes the likely causes, the most likely first: the changes that are one, and then the suspects.
+    #[must_use]
+    pub fn likely_causes(&self, describe: impl Fn(&RecordedChangeView) -> String) -> Vec<String> {
+        let changes = self.changes.iter().filter(|change| change.is_likely_cause).map(describe);
+        let suspects = self.suspects.iter().map(|one| {
+            let name = self.names.get(&one.resource_id).unwrap_or(&one.resource_id);
+            format!("{name}: {}", one.summary)
+        });
+        changes.chain(suspects).collect()
+    }
 }
 
 /// A change that was recorded, as opposed to one that is inferred from metrics.
@@ -57,6 +70,9 @@ pub struct RecordedChangeView {
     pub summary: String,
     /// True if the change concerns a resource with the symptom, or one that it depends on.
     pub related: bool,
+    /// True for the last related deployment, rollout or other change in `/api/v1/changes` before an incident.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_likely_cause: bool,
     /// The link that was recorded with it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]

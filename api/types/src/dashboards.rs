@@ -1,12 +1,21 @@
 //! Dashboards and their panels.
 
+pub mod options;
+pub mod style;
 pub mod variable;
 
 use serde::Serialize;
 
 use utoipa::ToSchema;
 
-use crate::{dashboards::variable::Variable, schema::one_of};
+use crate::{
+    dashboards::{
+        options::{Legend, Link, Position, Reducer, Stat, Table},
+        style::{Override, Style},
+        variable::Variable,
+    },
+    schema::one_of,
+};
 
 /// A dashboard in a list.
 #[derive(Serialize, ToSchema)]
@@ -27,9 +36,10 @@ pub struct Listed {
 }
 
 /// The kinds of panel.
-pub const KINDS: [&str; 6] = ["line", "stat", "table", "text", "row", "heatmap"];
+pub const KINDS: [&str; 8] =
+    ["line", "stat", "table", "text", "row", "heatmap", "gauge", "bargauge"];
 
-/// Panels on a grid of twelve columns.
+/// Panels on a grid.
 #[derive(Default, Serialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Dashboard {
@@ -60,17 +70,17 @@ pub struct Dashboard {
 }
 
 /// A chart, a number, a table, a text, or a row that groups the panels up to the next row.
-#[derive(Serialize, ToSchema)]
+#[derive(Default, Serialize, ToSchema)]
 #[schema(as = DashboardPanel)]
 #[serde(deny_unknown_fields)]
 pub struct Panel {
     /// Panel title.
     #[schema(max_length = 200)]
     pub title: String,
-    /// `line`, `stat`, `table`, `text`, `row` or `heatmap`.
+    /// `line`, `stat`, `table`, `text`, `row`, `heatmap`, `gauge` or `bargauge`.
     #[schema(schema_with = kinds)]
     pub kind: String,
-    /// Width in columns. Default: 6.
+    /// Width in twelfths, for a panel without a `position`. Default: 6.
     #[schema(minimum = 1, maximum = 12, required = false, nullable)]
     pub width: u64,
     /// Unit of the values, by its Grafana name: `percent`, `bytes`, `ms` and others.
@@ -89,10 +99,45 @@ pub struct Panel {
     #[schema(max_length = 100)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub repeat: Option<String>,
+    /// Plain text that explains the panel.
+    #[schema(max_length = 2_000, required = false, nullable)]
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub description: String,
+    /// Exact place and size. Panels without it follow those of their `row` that have it. A `row` ignores it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub position: Option<Position>,
+    /// What an import could not convert, in sentences of at most 500 characters. The panel shows a mark that lists them.
+    #[schema(max_items = 20, required = false, nullable)]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub notes: Vec<String>,
+    /// Appearance of all series.
+    #[schema(required = false)]
+    #[serde(skip_serializing_if = "Style::is_empty")]
+    pub style: Style,
+    /// Appearance of some series. They apply after `style`, in order.
+    #[schema(max_items = 100, required = false, nullable)]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub overrides: Vec<Override>,
+    /// Legend of a `line` panel. Default: the names, below the chart.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub legend: Option<Legend>,
+    /// Reduces each series of a `stat`, `gauge`, `bargauge` or `table` over the time range. Default: its value at the end.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub reduce: Option<Reducer>,
+    /// Options of a `stat` panel.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub stat: Option<Stat>,
+    /// Columns of a `table` panel. Default: one row for each series, with its name and value.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub table: Option<Table>,
+    /// Pages that the exemplars of a `line` panel open.
+    #[schema(max_items = 5, required = false, nullable)]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub links: Vec<Link>,
 }
 
 /// A query of a panel.
-#[derive(Serialize, ToSchema)]
+#[derive(Default, Serialize, ToSchema)]
 #[schema(as = DashboardQuery)]
 #[serde(deny_unknown_fields)]
 pub struct PanelQuery {
@@ -102,6 +147,20 @@ pub struct PanelQuery {
     /// Legend template for the series, such as `{{name}}`.
     #[schema(max_length = 200, required = false, nullable)]
     pub legend: String,
+    /// Name by which overrides and table columns refer to the query. Default: `A` for the first, `B` for the second.
+    #[schema(max_length = 40)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub id: Option<String>,
+    /// Evaluates the query only at the end of the time range.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub instant: Option<bool>,
+    /// Lower limit of the step and of `$__interval`: a duration such as `1m`, or a variable such as `$step`.
+    #[schema(max_length = 100)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub min_step: Option<String>,
+    /// Marks the query's exemplars in a `line` panel.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub exemplars: Option<bool>,
 }
 
 fn kinds() -> utoipa::openapi::Object {

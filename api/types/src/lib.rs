@@ -27,6 +27,7 @@ pub mod finding_imports;
 pub mod findings;
 pub mod history_import;
 pub mod impact;
+pub mod incident_statistics;
 pub mod links;
 pub mod logs;
 pub mod machines;

@@ -5,6 +5,7 @@ from dataclasses import dataclass
 
 from ..chat import Message
 
+TITLE = re.compile(r"\[(FIRING|RESOLVED)(?::1)?\] (.+)")
 UNCONFIRMED = re.compile(r"\[unconfirmed, seen by (\w+) without a quorum\] (?:the alert for )?")
 
 
@@ -41,9 +42,13 @@ class Notice:
 
 
 def split(message: Message) -> list[Notice]:
-    firing = re.split(r"(?m)^(?:Resolved|Removed):$", message.text)[0]
+    text = message.text
+    # The summary of a single alert is only in the title.
+    if (title := TITLE.fullmatch(message.title)) and text.startswith("  "):
+        text = f"{title[1].capitalize()}:\n- {title[2]}\n{text}"
+    firing = re.split(r"(?m)^(?:Resolved|Removed):$", text)[0]
     notices = []
-    for item in re.finditer(r"(?m)^- (.+)((?:\n  .*)*)", message.text):
+    for item in re.finditer(r"(?m)^- (.+)((?:\n  .*)*)", text):
         sender = UNCONFIRMED.match(item[1])
         labels = "".join(re.findall("Labels: (.*)", item[2]))
         summary = UNCONFIRMED.sub("", item[1])

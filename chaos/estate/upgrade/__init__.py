@@ -31,7 +31,7 @@ ARCHIVE_SECONDS = 17 * 60
 LONG = ["acknowledged", "ignored", "payments", "silenced", "planned"]
 # Named after the number of upgraded nodes, and the version that leads `meta` and so sends the notifications.
 PHASES = ["1-new", "0-old", "1-old", "2-new", "2-old", "3-new"]
-# The keys of each view whose change docs/operate/upgrade.md announces.
+# The keys of each view whose change CHANGELOG.md announces.
 CHANGES = {"alerts": "summary"}
 
 

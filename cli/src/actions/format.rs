@@ -43,7 +43,8 @@ pub(super) fn actions(all: &[ActionView]) -> TableView {
 pub(super) fn stopped(ActionStopView { by, at, comment }: &ActionStopView) -> String {
     let reason = if comment.is_empty() { String::new() } else { format!(" ({comment})") };
     printable(&format!(
-        "all actions were stopped by {by} at {at}{reason}; see `bellwether action resume`"
+        "all actions were stopped by {by} at {}{reason}; see `bellwether action resume`",
+        local(at)
     ))
 }
 

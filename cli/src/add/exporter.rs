@@ -98,7 +98,7 @@ async fn create_pair(
         )));
     }
     pair::set_check(&mut job.body, &id);
-    let check = match client.create_resource(&id, declaration).await {
+    let check = match client.create_resource(&id, declaration, None).await {
         Err(error) if is_rejection(&error) => {
             create_job(&job, client, output).await?;
             let reason = match error {

@@ -17,12 +17,14 @@ use crate::{
     client::Client,
     error::{CliError, Verdict},
     logs::{self, LogsArgs},
-    output::Output,
+    members::TEAMS,
+    output::{Output, note},
     rows::decode,
     short_names::display,
     table::TableView,
-    text::{age_of, now, printable_lines},
+    text::{age_of, now, printable, printable_lines},
     time::local,
+    user::USERS,
 };
 pub(super) use find::Filter;
 
@@ -254,12 +256,16 @@ pub(super) async fn run(
         }
         IncidentCommand::Assign { id, name, by, .. } => {
             let body = json!({"by": non_empty(by.as_deref()), "assignee": name});
-            write(id, "assignee", Some(&body)).await?
+            let response = write(id, "assignee", Some(&body)).await?;
+            warn_if_unknown("user", &USERS, name.as_deref(), client).await;
+            response
         }
         IncidentCommand::Create { title, labels, severity, by } => {
             let labels: BTreeMap<_, _> = labels.iter().cloned().collect();
             let body = json!({"by": non_empty(by.as_deref()), "title": title, "severity": severity, "labels": labels});
-            client.create(&PATH, &body).await?
+            let response = client.create(&PATH, &body).await?;
+            warn_if_unknown("team", &TEAMS, labels.get("team").map(String::as_str), client).await;
+            response
         }
         IncidentCommand::Close { id, comment, by } => {
             let body =
@@ -287,6 +293,19 @@ pub(super) async fn run(
     Ok(Verdict::Good)
 }
 
+/// Warns of a name that is not in the list at `path`. Any name is valid, so there is no warning if the list is empty or
+/// the caller may not read it.
+async fn warn_if_unknown(noun: &str, path: &[&str], name: Option<&str>, client: &Client) {
+    let Some(name) = name else { return };
+    let Ok(response) = client.get(path, &[], &Vec::new()).await else { return };
+    let Some(known) = response.body["items"].as_array() else { return };
+    if !known.is_empty() && !known.iter().any(|item| item["name"] == name) {
+        note(&printable(&format!(
+            "warning: `bellwether {noun} list` has no {noun} {name}; check the spelling"
+        )));
+    }
+}
+
 fn format_incident(incident: &IncidentView) -> String {
     let more = match incident.impact.saturating_sub(incident.affected.len()) {
         0 => String::new(),
@@ -300,8 +319,13 @@ fn format_incident(incident: &IncidentView) -> String {
     let muted = incident.muted.as_ref().filter(|mute| mute.kind != "acknowledgement");
     let reason =
         incident.not_notified.as_ref().filter(|text| Some(*text) != muted.map(|mute| &mute.text));
+    let duration = incident_duration(incident);
+    let state = match incident.ended_at {
+        Some(_) => format!("{} after {duration}", incident.state),
+        None => format!("{}, began {duration} ago", incident.state),
+    };
     let facts = [
-        ("State", format!("{}, for {}", incident.state, incident_duration(incident))),
+        ("State", state),
         ("Acknowledged by", incident.acknowledged_by.clone().unwrap_or_default()),
         ("Assignee", incident.assignee.clone().unwrap_or_default()),
         ("Machine", incident.machine.clone().unwrap_or_default()),

@@ -2,7 +2,7 @@
 
 mod add;
 
-use alerts::Matchers;
+use alerts::{Matchers, channel_title};
 use api_types::receivers::{ReceiverTestView, ReceiversView};
 use clap::{Args, Subcommand};
 use reqwest::Method;
@@ -185,8 +185,8 @@ async fn test(receiver: &str, client: &Client, output: &Output) -> Result<Verdic
     let json = client.apply(Method::POST, path, &Query::new(), &Value::Null).await?.body;
     let outcomes: Vec<ReceiverTestView> = decode(&json)?;
     let line = |one: &ReceiverTestView| match &one.error {
-        None => format!("{}: sent", one.integration),
-        Some(error) => format!("{}: failed: {error}", one.integration),
+        None => format!("{}: sent", channel_title(&one.integration)),
+        Some(error) => format!("{}: failed: {error}", channel_title(&one.integration)),
     };
     let text = lines(&outcomes.iter().map(line).collect::<Vec<_>>());
     output.show(&json, |_| names(&outcomes, |one| &one.integration), |_| text)?;

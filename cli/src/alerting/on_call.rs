@@ -47,7 +47,7 @@ pub enum OverrideCommand {
         /// Name of the schedule
         schedule: String,
     },
-    /// Put another receiver on call for a period
+    /// Put another user or receiver on call for a period
     #[command(
         after_help = "Examples:\n  bellwether schedule override create duty bob --for 8h\n  bellwether schedule override create duty bob --starts '2027-01-09 09:00' --until '2027-01-11 09:00'"
     )]
@@ -92,7 +92,7 @@ pub enum ShiftsCommand {
     Calendar {
         /// Name of the schedule
         schedule: String,
-        /// Only the shifts of this receiver
+        /// Only the shifts of this receiver or `user:NAME`
         #[arg(long, value_name = "NAME")]
         receiver: Option<String>,
         /// Replace the URL first; the old one stops working for everyone
@@ -107,7 +107,7 @@ pub enum ShiftsCommand {
 pub struct OverrideArgs {
     /// Name of the schedule
     schedule: String,
-    /// The receiver that is on call instead
+    /// The receiver or `user:NAME` that is on call instead
     receiver: String,
     /// Start, in local time ("2027-01-31 22:00") or RFC 3339 [default: now]
     #[arg(long, alias = "start", value_name = "TIME", value_parser = crate::time::parse)]

@@ -6,7 +6,7 @@ use reqwest::{
 };
 use serde_json::Value;
 
-use super::{Client, IDEMPOTENCY_KEY, JsonResponse, Query, REQUEST_TIMEOUT, RESOURCES};
+use super::{Client, IDEMPOTENCY_KEY, JsonResponse, Query, REQUEST_TIMEOUT, RESOURCES, query_of};
 use crate::error::CliError;
 
 impl Client {
@@ -24,17 +24,19 @@ impl Client {
         self.read(self.follow_redirects(&self.http, &Method::POST, url, complete).await?).await
     }
 
-    /// Declares a resource, unless one with this id exists.
+    /// Declares a resource, unless one with this id exists. Its hidden values are those of the resource `clone_of`.
     pub(crate) async fn create_resource(
         &self,
         id: &str,
         declaration: &Value,
+        clone_of: Option<&str>,
     ) -> Result<JsonResponse, CliError> {
         let complete = |request: RequestBuilder| {
             request.timeout(REQUEST_TIMEOUT).header(IF_NONE_MATCH, "*").json(declaration)
         };
-        let url = self.url(&RESOURCES, &[id], &Query::new());
-        self.read(self.follow_redirects(&self.http, &Method::PUT, url, complete).await?).await
+        let url =
+            self.url(&RESOURCES, &[id], &query_of([("clone_of", clone_of.map(str::to_owned))]));
+        self.send_with(&self.http, &Method::PUT, &url, complete).await
     }
 
     /// Reads a resource, changes it and writes it back.
@@ -62,6 +64,6 @@ impl Client {
             request.timeout(REQUEST_TIMEOUT).header(IF_MATCH, &tag).json(declaration)
         };
         let url = self.url(&RESOURCES, &[id], &Query::new());
-        self.read(self.follow_redirects(&self.http, &Method::PUT, url, complete).await?).await
+        self.send_with(&self.http, &Method::PUT, &url, complete).await
     }
 }

@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use reqwest::{
-    Method, Response, StatusCode, Url,
+    Method, RequestBuilder, Response, StatusCode, Url,
     header::{HeaderValue, RETRY_AFTER},
 };
 use serde_json::Value;
 use tokio::time::sleep;
 
-use super::{Client, IDEMPOTENCY_KEY, JsonResponse};
+use super::{Client, IDEMPOTENCY_KEY, JsonResponse, REQUEST_TIMEOUT};
 use crate::{error::CliError, output::note};
 
 /// With the time for which the node holds each attempt, this outlasts an election between regions.
@@ -23,22 +23,55 @@ impl Client {
         url: Url,
         body: Option<&Value>,
     ) -> Result<JsonResponse, CliError> {
-        let mut key = None;
-        for _ in 0..MAX_RETRIES {
-            let response = self.send_once(&method, &url, body, key.as_ref()).await?;
-            key = retry_key(&response);
-            if key.is_some() {
-                note("the node cannot confirm yet that the change was applied; retrying");
-            } else if method != Method::GET || !is_temporary(&response) {
-                return self.read(response).await;
+        let complete = |request: RequestBuilder| {
+            let request = request.timeout(REQUEST_TIMEOUT);
+            match body {
+                Some(body) => request.json(body),
+                None => request,
             }
+        };
+        self.send_with(&self.http, &method, &url, complete).await
+    }
+
+    /// Retries a read, a write that has an idempotency key, and a PUT or DELETE that has changed nothing.
+    pub(super) async fn send_with(
+        &self,
+        http: &reqwest::Client,
+        method: &Method,
+        url: &Url,
+        complete: impl Fn(RequestBuilder) -> RequestBuilder,
+    ) -> Result<JsonResponse, CliError> {
+        let mut key: Option<HeaderValue> = None;
+        let mut retries = 0;
+        let mut was_unknown = false;
+        loop {
+            let with_key = |request: RequestBuilder| match &key {
+                Some(key) => complete(request).header(IDEMPOTENCY_KEY, key),
+                None => complete(request),
+            };
+            let response = self.follow_redirects(http, method, url.clone(), with_key).await?;
+            let (returned_key, may_pass) = (retry_key(&response), is_temporary(&response));
+            let result = self.read(response).await;
+            let Err(CliError::Api(error)) = &result else { return result };
+            let is_repeatable =
+                *method == Method::GET || (method.is_idempotent() && error.changed_nothing);
+            let is_safe = returned_key.is_some() || (may_pass && is_repeatable);
+            if !is_safe || retries == MAX_RETRIES {
+                if was_unknown && error.changed_nothing {
+                    note(
+                        "an earlier attempt may have been applied: check before you run this again",
+                    );
+                }
+                return result;
+            }
+            if *method != Method::GET {
+                note("the node cannot confirm yet that the change was applied; retrying");
+            }
+            was_unknown |= returned_key.is_some() && !error.changed_nothing;
+            key = returned_key.or(key);
+            retries += 1;
             sleep(RETRY_DELAY).await;
         }
-        let last = self.send_once(&method, &url, body, key.as_ref()).await?;
-        if retry_key(&last).is_some() {
-            note("the change may still have been applied: check before you run this again");
-        }
-        self.read(last).await
     }
 }
 
@@ -91,6 +124,17 @@ mod tests {
         let requests = node.await.unwrap();
         assert!(!requests[0].contains("idempotency-key"), "{}", requests[0]);
         assert!(requests[1].contains("idempotency-key: k1"), "{}", requests[1]);
+    }
+
+    #[tokio::test]
+    async fn a_conditional_write_is_retried_with_its_key_and_its_condition() {
+        let (client, node) = unavailable_once("idempotency-key: k1").await;
+        client.create_resource("a", &serde_json::json!({}), None).await.unwrap();
+        let retry = node.await.unwrap().remove(1);
+        assert!(
+            retry.contains("idempotency-key: k1") && retry.contains("if-none-match: *"),
+            "{retry}"
+        );
     }
 
     #[tokio::test]

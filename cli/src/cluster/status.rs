@@ -18,6 +18,7 @@ use crate::{
     rows::{dash, decode, names, or_dash},
     table::TableView,
     text::{grouped, now},
+    time::local,
 };
 
 /// The polling interval of `--watch`.
@@ -45,7 +46,7 @@ pub(super) async fn watch(client: &Client, output: &Output) -> Result<Verdict, C
             Ok((cluster, json)) => {
                 let seen = format_status(&cluster, output) + &format_broken_links(client).await;
                 if seen != displayed {
-                    note(&format!("\n{}", now()));
+                    note(&format!("\n{}", local(now())));
                     output.show_one(&json, &cluster.name, |_| seen.clone())?;
                     displayed = seen;
                 }
@@ -54,7 +55,7 @@ pub(super) async fn watch(client: &Client, output: &Output) -> Result<Verdict, C
             Err(error) => {
                 let seen = error.to_string();
                 if seen != displayed {
-                    note(&format!("\n{}  {seen}", now()));
+                    note(&format!("\n{}  {seen}", local(now())));
                     displayed = seen;
                 }
             }
@@ -92,6 +93,7 @@ fn format_status(cluster: &ClusterView, output: &Output) -> String {
     summary.push_str(&output.table(&nodes(cluster)));
     summary.push('\n');
     summary.push_str(&output.table(&shards(cluster)));
+    summary.push_str(&format_full_disks(cluster));
     summary.push_str(&format_unfit_nodes(cluster));
     // Nodes up to version 0.4.0 do not send it.
     if !cluster.fault_tolerance.summary.is_empty() {
@@ -104,6 +106,18 @@ fn format_status(cluster: &ClusterView, output: &Output) -> String {
         summary.extend(cluster.config_drift.iter().map(|line| format!("  {}\n", dash(line))));
     }
     summary
+}
+
+fn format_full_disks(cluster: &ClusterView) -> String {
+    let mut warnings = String::new();
+    for node in cluster.nodes.iter().filter(|node| node.disk_full) {
+        warnings += &format!(
+            "\nWarning: the disk of {} is full, so it stores no check results and no changes; free space in its data \
+             directory\n",
+            dash(&node.name)
+        );
+    }
+    warnings
 }
 
 /// Explains why nodes lead no shards.
@@ -122,7 +136,7 @@ fn format_restart_lock(cluster: &ClusterView) -> String {
     let turns = &cluster.turns;
     let mut summary = String::new();
     if let Some(node) = turns.node_id {
-        let since = or_dash(turns.since.as_ref());
+        let since = or_dash(turns.since.as_ref().map(local));
         summary += &format!("\n{} holds the restart lock since {since}\n", name_of(cluster, node));
     }
     let waiting = list(cluster, &turns.waiting);
@@ -290,9 +304,16 @@ mod tests {
         has("\nIt survives the loss of any one region.\n");
         has("Moving:\n  shard 1: add a learner\n  meta, shards 0,2: blocked: full\n");
         has("\n  9 more groups are queued\n");
-        has(
-            "\nn2 holds the restart lock since 2026-01-01T00:00:00Z\n\nWaiting to be restarted: n1\n",
-        );
+        let since = local("2026-01-01T00:00:00Z");
+        has(&format!("\nn2 holds the restart lock since {since}\n\nWaiting to be restarted: n1\n"));
+    }
+
+    #[test]
+    fn status_warns_of_a_full_disk() {
+        let mut cluster = cluster();
+        assert_eq!(format_full_disks(&cluster), "");
+        cluster.nodes[1].disk_full = true;
+        assert!(format_full_disks(&cluster).starts_with("\nWarning: the disk of n2 is full"));
     }
 
     #[test]

@@ -66,17 +66,20 @@ fn neighbours(output: &Output, replication: &ReplicationView) -> Vec<(String, St
 }
 
 fn table(output: &Output, table: &DetailsTableView) -> String {
-    let columns = &table.columns;
+    // The column `metric` only links a row to its encoded metric name.
+    let columns: Vec<_> =
+        table.columns.iter().enumerate().filter(|(_, column)| column.name != "metric").collect();
+    let last = columns.last().map(|(n, _)| *n);
     let width = output.width.map(|width| width.saturating_sub(INDENT.len()));
     let inner_width = width.map_or(usize::MAX, |width| width / INNER_TEXT_SHARE);
-    let headings = columns.iter().map(|column| column.name.replace('_', " ").to_uppercase());
+    let headings = columns.iter().map(|(_, column)| column.name.replace('_', " ").to_uppercase());
     let mut view = TableView::with_headings(headings);
     for row in &table.rows {
-        view.push(columns.iter().enumerate().map(|(n, column)| {
+        view.push(columns.iter().map(|&(n, column)| {
             let cell = row.get(n).unwrap_or(&Value::Null);
             match cell.as_f64() {
                 Some(value) => number(value, &column.unit),
-                None if n + 1 == columns.len() => format_scalar(cell),
+                None if Some(n) == last => format_scalar(cell),
                 None => ellipsize(&format_scalar(cell), inner_width),
             }
         }));
@@ -118,6 +121,15 @@ mod tests {
                 "columns": columns.map(|(name, unit)| json!({"name": name, "unit": unit})),
                 "rows": [[1_260.0, 123_456, "shop_of_the_northern_region", statement], [0.5, null, "\u{1b}x"]]}],
             "notes": ["a query failed"]})
+    }
+
+    #[test]
+    fn encoded_metric_names_are_left_out() {
+        let columns = ["mount_point", "metric"].map(|name| json!({"name": name, "unit": ""}));
+        let rows = [["/srv", "disk_usage_percent:_srv"]];
+        let details = json!({"tables": [{"title": "Disks", "columns": columns, "rows": rows}]});
+        let page = formatted(&details, None);
+        assert!(page.contains("/srv") && !page.contains("_srv"), "{page}");
     }
 
     #[test]

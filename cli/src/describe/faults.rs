@@ -1,7 +1,7 @@
 //! Formats a resource's open faults, and those that ended recently.
 
 use api_types::resources::faults::{EndedFaultView, FaultView};
-use model::WallTime;
+use model::{WallTime, metrics::without_subject};
 
 use crate::{
     adjust::hint,
@@ -42,7 +42,7 @@ fn open_table(faults: &[FaultView], now: WallTime) -> TableView {
     for fault in faults {
         table.row([
             &fault.severity.to_uppercase(),
-            &fault.code,
+            without_subject(&fault.code, fault.subject.as_deref()),
             &or_dash(fault.subject.as_ref()),
             &age_of(&fault.since, now),
             &value(fault),
@@ -58,7 +58,7 @@ fn ended_table(faults: &[EndedFaultView], now: WallTime) -> TableView {
         table.row([
             &format!("{} ago", age_of(&fault.ended_at, now)),
             &fault.ending.replace('_', " "),
-            &fault.code,
+            without_subject(&fault.code, fault.subject.as_deref()),
             &or_dash(fault.subject.as_ref()),
             &fault.text,
         ]);

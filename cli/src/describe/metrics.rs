@@ -77,8 +77,8 @@ impl<'a> Reader<'a> {
         let numbers: Vec<f64> = std::iter::once(value).chain(limits).collect();
         let displayed = self.show(name, &numbers).swap_remove(0);
         let declared = self.declared.iter().find(|metric| metric.name == name);
-        let about = declared.map(|metric| metric.about).or_else(|| item_name(details, name));
-        (printable(name), displayed, printable(about.unwrap_or_default()))
+        let about = declared.map(|metric| metric.about).unwrap_or_default();
+        (printable(&readable_name(details, name)), displayed, printable(about))
     }
 
     /// Returns the thresholds that this version can decode.
@@ -114,6 +114,14 @@ impl<'a> Reader<'a> {
             Some(metric) => Unit::declared(metric.unit),
             None => Unit::of_name(metric),
         }
+    }
+}
+
+/// Returns a metric's name with the real name of its item, such as `disk_usage_percent /var`, if the details have that.
+pub(super) fn readable_name(details: &DetailsView, metric: &str) -> String {
+    match metric.split_once(':').zip(item_name(details, metric)) {
+        Some(((family, _), item)) => format!("{family} {item}"),
+        None => metric.to_owned(),
     }
 }
 
@@ -174,7 +182,7 @@ mod tests {
             row("cpu_count").starts_with("  cpu_count                2         "),
             "{displayed}"
         );
-        assert_eq!(row("disk"), "  disk_usage_percent:_var  99.97 %   /var");
+        assert_eq!(row("disk"), "  disk_usage_percent /var  99.97 %");
         assert!(row("memory").contains("  23.5 GiB  "), "{displayed}");
         assert!(row("uptime").contains("  12 days   "), "{displayed}");
         let narrow = page(&check, &metrics, Some(50));

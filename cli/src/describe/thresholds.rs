@@ -2,13 +2,16 @@
 
 use std::cmp::Ordering;
 
-use api_types::adjustments::{LimitView, LimitsView};
+use api_types::{
+    adjustments::{LimitView, LimitsView},
+    resources::details::DetailsView,
+};
 use model::{
     Severity,
     threshold::{Adaptive, Direction, Threshold},
 };
 
-use super::metrics::Reader;
+use super::metrics::{Reader, readable_name};
 use crate::{rows::dash, text::printable};
 
 /// The limits of a fault, or of one of its subjects.
@@ -52,12 +55,17 @@ impl<'a> Entry<'a> {
 
 /// Formats one line per limit, followed by warnings about settings that have no effect. A node of version 0.4.0 has no
 /// `limits`.
-pub(super) fn page(reader: &Reader<'_>, limits: Option<&LimitsView>) -> String {
+pub(super) fn page(
+    reader: &Reader<'_>,
+    details: &DetailsView,
+    limits: Option<&LimitsView>,
+) -> String {
     let entries: Vec<Entry<'_>> = match limits {
         Some(view) => view.limits.iter().map(|limit| Entry::of(limit, reader)).collect(),
         None => reader.thresholds().map(|(name, one)| Entry::declared(name, one, reader)).collect(),
     };
-    let lines: Vec<[String; 4]> = entries.iter().map(|entry| line(entry, reader)).collect();
+    let lines: Vec<[String; 4]> =
+        entries.iter().map(|entry| line(entry, reader, details)).collect();
     let mut page = String::new();
     let width = |n: usize| lines.iter().map(|line| line[n].chars().count()).max().unwrap_or(0);
     let [names, values, stands] = [width(0), width(1), width(2)];
@@ -70,7 +78,7 @@ pub(super) fn page(reader: &Reader<'_>, limits: Option<&LimitsView>) -> String {
     if page.is_empty() { "  none\n".to_owned() } else { page }
 }
 
-fn line(entry: &Entry<'_>, reader: &Reader<'_>) -> [String; 4] {
+fn line(entry: &Entry<'_>, reader: &Reader<'_>, details: &DetailsView) -> [String; 4] {
     let Entry { fault, subject, threshold, is_enabled, value, origin } = *entry;
     // The value of a rule or of a subject may be measured without being stored.
     let has_metric = subject.is_none() && reader.thresholds().any(|(name, _)| name == fault);
@@ -91,7 +99,8 @@ fn line(entry: &Entry<'_>, reader: &Reader<'_>) -> [String; 4] {
     if !origin.is_empty() {
         limit = format!("{limit} (from {})", printable(origin)).trim_start().to_owned();
     }
-    let name = subject.map_or_else(|| fault.to_owned(), |subject| format!("{fault} {subject}"));
+    let name = subject
+        .map_or_else(|| readable_name(details, fault), |subject| format!("{fault} {subject}"));
     [printable(&name), value.unwrap_or_else(|| "-".to_owned()), state.to_owned(), limit]
 }
 
@@ -131,6 +140,10 @@ mod tests {
     use super::*;
     use crate::{describe::fixture::KINDS, rows::fixture};
 
+    fn no_details() -> DetailsView {
+        fixture(&json!({"tables": []}))
+    }
+
     #[test]
     fn each_threshold_is_shown_with_the_state_of_its_metric() {
         let policy = json!({"thresholds": {
@@ -143,7 +156,7 @@ mod tests {
             "pod_count": null, "extra": {"disk_usage_percent:_": 95.0, "disk_usage_percent:_var": 40.0,
             "free_bytes": 1_288_490_189.0_f64}}});
         assert_eq!(
-            page(&Reader::of(&fixture(&resource), &fixture(&policy), KINDS), None),
+            page(&Reader::of(&fixture(&resource), &fixture(&policy), KINDS), &no_details(), None),
             "  cpu_usage_percent     95.04 %  beyond critical  warning above 85 %, critical above 95 %, for 30s\n\
              \x20 disk_usage_percent:*  95 %     beyond critical  critical above 90 %\n\
              \x20 free_bytes            1.2 GiB  fine             warning below 1 GiB\n\
@@ -151,7 +164,11 @@ mod tests {
              \x20 thresholds.gone: never fires\n"
         );
         assert_eq!(
-            page(&Reader::of(&fixture(&json!({})), &fixture(&json!(null)), KINDS), None),
+            page(
+                &Reader::of(&fixture(&json!({})), &fixture(&json!(null)), KINDS),
+                &no_details(),
+                None
+            ),
             "  none\n"
         );
     }
@@ -165,6 +182,7 @@ mod tests {
         assert_eq!(
             page(
                 &Reader::of(&fixture(&json!({})), &fixture(&json!(null)), KINDS),
+                &no_details(),
                 Some(&fixture(&limits))
             ),
             "  disk_usage_percent /data  90 %  fine  warning above 95 %, for 1m (from the adjustment big)\n\

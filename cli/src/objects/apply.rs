@@ -12,7 +12,7 @@ use model::decode::Problem;
 use serde_json::Value;
 
 use super::{
-    Kind, RESOURCE, RULE, batch,
+    DASHBOARD, Kind, RESOURCE, RULE, batch,
     export::in_section,
     store::{ABSENT, Change, METADATA, propose_id, put, scalar_text},
 };
@@ -20,7 +20,9 @@ use crate::{
     client::Client,
     config::standard_input,
     error::{CliError, Verdict},
+    metric_names,
     output::{Output, note},
+    rows::{items, text},
     text::printable,
 };
 
@@ -62,6 +64,8 @@ pub(crate) async fn run(
     let files = slice::from_ref(&args.file);
     let draft = if kind.is(&RULE) {
         Draft::read_rules(files, standard_input)
+    } else if kind.is(&DASHBOARD) {
+        Draft::read_dashboards(files, standard_input)
     } else {
         Draft::read(files, standard_input)
     };
@@ -73,6 +77,9 @@ pub(crate) async fn run(
         let proposed = propose_id(&change.body, client).await;
         change.name = proposed.map_err(|error| locate(error, change, &draft))?;
     }
+    if kind.is(&DASHBOARD) {
+        changes.iter().for_each(|change| print_panel_notes(&change.body));
+    }
     if args.dry_run {
         let preview = batch::preview(kind, &changes, client).await;
         return batch::show_preview(&preview.map_err(|error| locate_all(error, &draft))?, output);
@@ -83,7 +90,17 @@ pub(crate) async fn run(
         [only] if only.pointer.is_empty() => responses.remove(0),
         _ => Value::Array(responses),
     };
+    warn_of_misspelt_metrics(kind, &changes, client).await;
     show_saved(kind, &changes, &json, output)
+}
+
+/// Prints the settings that the import from Grafana could not convert.
+fn print_panel_notes(dashboard: &Value) {
+    for panel in items(&dashboard["panels"]) {
+        for line in items(&panel["notes"]).iter().filter_map(Value::as_str) {
+            note(&printable(&format!("note: panel {:?}: {line}", text(panel, "title"))));
+        }
+    }
 }
 
 async fn save(
@@ -140,6 +157,13 @@ pub(super) fn show_saved(
     let lines = changes.iter().map(|change| saved_line(kind, &name(change), &change.body));
     output.show(json, |_| changes.iter().map(name).collect(), |_| lines.collect())?;
     Ok(Verdict::Good)
+}
+
+pub(super) async fn warn_of_misspelt_metrics(kind: &Kind, saved: &[Change], client: &Client) {
+    if kind.is(&RULE) {
+        let groups: Vec<&Value> = saved.iter().map(|change| &change.body).collect();
+        Box::pin(metric_names::warn_of_misspellings(&groups, client)).await;
+    }
 }
 
 /// Only the body of a resource has a `name`, which is its display name.
@@ -221,7 +245,13 @@ fn change_of(
     // A copy under another name does not have the version of its original.
     let version = version.filter(|_| written.as_ref().is_none_or(|written| *written == name));
     let if_version = args.if_version.clone().or(version);
-    Ok(Change { name, body: Value::Object(body), if_version, pointer: pointer.to_owned() })
+    Ok(Change {
+        name,
+        body: Value::Object(body),
+        if_version,
+        pointer: pointer.to_owned(),
+        clone_of: None,
+    })
 }
 
 fn problem(pointer: &str, detail: &str) -> Problem {

@@ -205,6 +205,7 @@ fn too_large() -> CliError {
         field_errors: Vec::new(),
         code: None,
         summary: None,
+        changed_nothing: false,
     })
 }
 

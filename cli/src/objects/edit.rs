@@ -170,6 +170,7 @@ pub(crate) async fn save(
     if dry_run {
         return batch::show_preview(&response, output);
     }
+    apply::warn_of_misspelt_metrics(kind, slice::from_ref(&change), client).await;
     show_saved(kind, &[change], &response, output)
 }
 

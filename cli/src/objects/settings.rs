@@ -13,6 +13,8 @@ use crate::error::CliError;
 
 /// Bounds the recursion. No object is nested half as deeply.
 const MAX_DEPTH: usize = 32;
+/// The keys of a check that a resource may have at its top level.
+const TARGET_KEYS: [&str; 3] = ["url", "address", "host"];
 
 /// The keys and list indexes that lead to a setting. It is never empty.
 #[derive(Debug, Clone)]
@@ -112,13 +114,25 @@ impl Assignment {
 /// Applies assignments to a mapping, in order.
 pub(crate) fn assign(settings: &mut Value, assignments: &[Assignment]) -> Result<(), CliError> {
     for assignment in assignments {
-        let path = &assignment.path.0;
-        let value = entry(settings, path).map_err(|reason| {
+        let path = path_in_check(settings, &assignment.path.0)
+            .unwrap_or_else(|| assignment.path.0.clone());
+        let value = entry(settings, &path).map_err(|reason| {
             CliError::Failed(format!("cannot set {}: {reason}", path.join(".")))
         })?;
         *value = assignment.value(value);
     }
     Ok(())
+}
+
+/// Returns the place of a resource's short key, such as `url`, which the node has moved into the check.
+fn path_in_check(settings: &Value, path: &[String]) -> Option<Vec<String>> {
+    let [key] = path else { return None };
+    if !TARGET_KEYS.contains(&key.as_str()) || settings.get(key).is_some() {
+        return None;
+    }
+    let mut kinds = settings.get("check")?.as_object()?.iter();
+    let (kind, _) = kinds.find(|(_, keys)| keys.get(key).is_some())?;
+    Some(vec!["check".to_owned(), kind.clone(), key.clone()])
 }
 
 /// Removes settings. Indexes refer to the lists as they were, so later items are removed first.
@@ -182,6 +196,13 @@ mod tests {
 
     fn object() -> Value {
         json!({"title": "a", "list": [1]})
+    }
+
+    #[test]
+    fn a_short_key_replaces_the_target_in_the_check() {
+        let mut resource = json!({"check": {"http": {"url": "http://a/"}}});
+        assign(&mut resource, &["url=http://b/".parse().unwrap()]).unwrap();
+        assert_eq!(resource, json!({"check": {"http": {"url": "http://b/"}}}));
     }
 
     #[test]

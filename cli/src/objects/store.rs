@@ -68,12 +68,14 @@ pub(crate) struct Change {
     pub(crate) if_version: Option<String>,
     /// The object's JSON pointer in its file; empty if the file is the object, or if there is no file.
     pub(super) pointer: String,
+    /// The resource whose hidden values a new one takes.
+    pub(crate) clone_of: Option<String>,
 }
 
 impl Change {
     pub(crate) fn new(name: &str, body: Value, if_version: Option<&str>) -> Self {
         let if_version = if_version.map(str::to_owned);
-        Self { name: name.to_owned(), body, if_version, pointer: String::new() }
+        Self { name: name.to_owned(), body, if_version, pointer: String::new(), clone_of: None }
     }
 }
 
@@ -164,7 +166,10 @@ pub(crate) async fn put(kind: &Kind, change: &Change, client: &Client) -> Result
         }
         Api::Resource => match change.if_version.as_deref() {
             None => client.write(kind.path, name, Some(&body)).await?,
-            Some(ABSENT) => match client.create_resource(name, &body).await {
+            Some(ABSENT) => match client
+                .create_resource(name, &body, change.clone_of.as_deref())
+                .await
+            {
                 Err(CliError::Api(error)) if error.status == StatusCode::PRECONDITION_FAILED => {
                     return Err(CliError::Failed(format!("{name} already exists")));
                 }

@@ -219,12 +219,17 @@ impl HttpAccess {
     /// There is no response.
     pub async fn send(&self, request: RequestBuilder) -> reqwest::Result<Response> {
         let response = send(request).await?;
-        if let Some(Auth::OAuth2(oauth2)) = &self.auth
-            && OAuth2::is_rejection(response.status().as_u16())
-        {
-            oauth2.expire_token();
+        if OAuth2::is_rejection(response.status().as_u16()) {
+            self.expire_token();
         }
         Ok(response)
+    }
+
+    /// Discards the cached OAuth 2.0 token, so that the next request gets a new one.
+    pub fn expire_token(&self) {
+        if let Some(Auth::OAuth2(oauth2)) = &self.auth {
+            oauth2.expire_token();
+        }
     }
 
     /// Sends a GET request and follows its redirects. Configured headers replace those in `defaults`.

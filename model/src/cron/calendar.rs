@@ -57,7 +57,7 @@ impl Calendar {
     #[must_use]
     pub fn format(&self, time: WallTime) -> String {
         let local = find_zone(&self.time_zone).and_then(|zone| zoned(time, &zone));
-        local.map_or_else(|| time.to_string(), |at| at.strftime("%Y-%m-%d %H:%M %Z").to_string())
+        local.map_or_else(|| time.readable(), |at| at.strftime("%Y-%m-%d %H:%M %Z").to_string())
     }
 
     fn parsed(&self) -> Option<Schedule> {

@@ -98,6 +98,15 @@ mod tests {
     }
 
     #[test]
+    fn a_reason_shows_the_subject_in_place_of_its_encoded_name() {
+        let mut message = String::new();
+        legacy_text::subjects::append(&mut message, "used:_var", "/var");
+        let passed = Outcome::Passed { message };
+        assert_eq!(reason(crate::fault::FAULT_RULES, &passed, 95.0), "used 95 above 90 (/var)");
+        assert_eq!(reason(8, &passed, 95.0), "used:_var 95 above 90 (/var)");
+    }
+
+    #[test]
     fn the_reason_of_a_threshold_names_its_subject() {
         let mut message = "this concerns nobody".to_owned();
         legacy_text::subjects::append(&mut message, "used:_var", "/var; tmp");

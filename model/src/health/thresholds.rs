@@ -7,7 +7,7 @@ use crate::{
     Metrics, Policy, ShardTime,
     adjustment::split_key,
     fault::MAX_UNMEASURED,
-    metrics::item_name,
+    metrics::{item_name, without_subject},
     outcome::{Severity, sanitize},
     threshold::{Direction, Threshold, ThresholdState},
 };
@@ -227,10 +227,11 @@ impl Health {
         let bound = limit.limit(level).filter(|_| !is_only_forecast);
         let bound = bound.map(|bound| format!(" {side}{kind} {bound}{held}")).unwrap_or_default();
         let value = value.map_or_else(|| "last seen".to_owned(), |v| format!("{}", round(v)));
+        let (name, _) = split_key(name);
+        let metric = if self.tracks_faults() { without_subject(name, subject) } else { name };
         let subject = subject.map(|subject| format!(" ({subject})"));
         let forecast = exhaustion.map(|forecast| format!(", {forecast}")).unwrap_or_default();
-        let (name, _) = split_key(name);
-        let text = format!("{name} {value}{bound}{}{forecast}", subject.unwrap_or_default());
+        let text = format!("{metric} {value}{bound}{}{forecast}", subject.unwrap_or_default());
         self.with_remedy(name, text)
     }
 }

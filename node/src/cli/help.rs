@@ -145,6 +145,22 @@ fn hint(parent: Option<&str>, word: &str) -> Option<String> {
                 "to validate a configuration, run `bellwether config validate {word}`"
             ));
         }
+        (
+            Some("check"),
+            "list" | "get" | "create" | "edit" | "delete" | "describe" | "clone" | "pause"
+            | "resume",
+        ) => {
+            return Some(format!(
+                "a check is part of a resource: run `bellwether resource {word}`"
+            ));
+        }
+        (None, "checks" | "monitor" | "monitors")
+        | (Some("check"), "ls" | "show" | "add" | "rm") => {
+            "a check is part of a resource: see `bellwether resource list` and `bellwether resource --help`"
+        }
+        (None, "problem" | "problems") => {
+            "to see what is wrong, run `bellwether status` or `bellwether incident list`"
+        }
         (None, "create") => "to monitor a URL or address, run `bellwether add URL`",
         (None, "remove" | "rm") => "to delete a resource, run `bellwether resource delete ID`",
         (Some("describe" | "get"), _) => {
@@ -247,6 +263,10 @@ mod tests {
             ("config check", "`bellwether config validate FILE`"),
             ("validate", "`bellwether config validate FILE`"),
             ("check my.yaml", "`bellwether config validate my.yaml`"),
+            ("check list", "`bellwether resource list`"),
+            ("check delete shop", "`bellwether resource delete`"),
+            ("checks", "`bellwether resource list`"),
+            ("problems", "`bellwether incident list`"),
             ("run my.yaml", "`bellwether run --config my.yaml`"),
             ("list", "`bellwether get`"),
             ("ls", "`bellwether get`"),

@@ -196,6 +196,7 @@ pub(super) fn decode(
         }),
         access_log: table.value("access_log"),
         personal_data_retention: retention.map(Millis::as_duration),
+        is_exposed: false,
     };
     if !access.require_approval && !access.require_approval_for.is_empty() {
         // One admin could otherwise change the objects with `config apply`, or create a second admin.

@@ -216,7 +216,9 @@ impl Listen {
     pub(crate) fn check_exposure(&self, auth: bool, insecure: bool) -> Result<(), ExposedListener> {
         let missing = match (self.tls.is_some(), auth) {
             (true, true) => return Ok(()),
-            (true, false) => "`auth`",
+            (true, false) => {
+                "`auth` (or run `bellwether auth enable` before you change the address)"
+            }
             (false, true) => "`listen.tls`",
             (false, false) => "`listen.tls` and `auth`",
         };

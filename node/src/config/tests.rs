@@ -286,3 +286,8 @@ fn any_text_loads_or_is_rejected_with_its_location() {
 fn any_imported_input_is_rejected_or_becomes_a_valid_configuration() {
     mutate::short("import", 500, |bytes| import::fuzzing::import(bytes, KINDS));
 }
+
+#[test]
+fn any_grafana_dashboard_is_rejected_or_becomes_a_valid_one() {
+    mutate::short("grafana", 500, configuration::dashboard::fuzzing::grafana);
+}

@@ -8,6 +8,7 @@ use std::{
     env, io, os::unix::process::CommandExt, path::PathBuf, process::Command, time::Duration,
 };
 
+use api::Access;
 use raft::{ProposeError, Shards};
 use store::auth_switch::{self, AuthSwitch};
 use tokio::{
@@ -17,8 +18,11 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 
-use super::{address_exceptions::Search, reload::FirstLoad};
-use crate::config::{Auth, Config, ConfigInputs};
+use super::{RunError, address_exceptions::Search, exposure, reload::FirstLoad};
+use crate::{
+    cli::args::RunArgs,
+    config::{Auth, Config, ConfigInputs},
+};
 
 /// Each poll also renews the node's place in the queue for the restart lock.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -43,6 +47,8 @@ enum Delay {
 pub(super) struct Follower {
     shards: Shards,
     inputs: ConfigInputs,
+    /// The flag `--insecure`.
+    insecure: bool,
     /// True if this process requires authentication.
     is_on: bool,
     restart: CancellationToken,
@@ -50,21 +56,30 @@ pub(super) struct Follower {
 
 impl Follower {
     /// Sets `config.auth` as the switch says. Returns `None` if the node's file has `auth`, which always applies.
+    ///
+    /// # Errors
+    ///
+    /// Sign-in is off, and other machines can reach the node.
     pub(super) async fn apply(
         config: &mut Config,
         shards: &Shards,
-        inputs: ConfigInputs,
+        args: &RunArgs,
         restart: &CancellationToken,
-    ) -> Option<Self> {
+    ) -> Result<Option<Self>, RunError> {
+        let insecure = args.insecure;
         if config.auth.is_some() {
-            return None;
+            return exposure::check(config, insecure).map(|()| None);
         }
         if timeout(META_TIMEOUT, receive_switch(shards)).await.is_err() {
             warn!("the cluster has not sent its state yet; until it has, the API answers 503");
         }
         let is_on = auth_switch::get(shards) == AuthSwitch::On;
-        config.auth = is_on.then(Auth::default);
-        Some(Self { shards: shards.clone(), inputs, is_on, restart: restart.clone() })
+        let is_exposed = exposure::needs_sign_in(config, insecure);
+        let access = Access { is_exposed, ..Access::default() };
+        config.auth = is_on.then_some(Auth { access, calls_per_second: None });
+        exposure::check(config, insecure)?;
+        let (shards, inputs, restart) = (shards.clone(), args.config_inputs(), restart.clone());
+        Ok(Some(Self { shards, inputs, insecure, is_on, restart }))
     }
 
     /// Runs until the node has to restart, or `stop` is cancelled.
@@ -106,8 +121,14 @@ impl Follower {
     }
 
     async fn request_restart(&self) -> Result<(), Delay> {
-        let inputs = self.inputs.clone();
-        let validate = move || FirstLoad::read(inputs).map(drop).map_err(|error| error.to_string());
+        let (inputs, insecure, turns_on) = (self.inputs.clone(), self.insecure, !self.is_on);
+        let validate = move || {
+            let (mut config, _) = FirstLoad::read(inputs).map_err(|error| error.to_string())?;
+            if turns_on {
+                config.auth.get_or_insert_default();
+            }
+            exposure::check(&config, insecure).map_err(|error| error.to_string())
+        };
         let validated = spawn_blocking(validate).await;
         validated.unwrap_or_else(|panic| Err(panic.to_string())).map_err(Delay::Files)?;
         if !self.shards.peers().is_empty() {

@@ -154,6 +154,7 @@ impl Integration {
             library: self.library.clone(),
             target: TargetCache::default(),
             contact: Some(carrier),
+            carried_by: Some(self.channel.clone()),
         })
     }
 

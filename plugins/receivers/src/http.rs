@@ -259,6 +259,13 @@ impl Http {
         Ok(request.bearer_auth(token.value.expose()))
     }
 
+    /// Discards the cached OAuth 2.0 token, so that the next request gets a new one.
+    pub fn expire_token(&self) {
+        if let Some(oauth2) = &self.oauth2 {
+            oauth2.expire_token();
+        }
+    }
+
     /// Reads the files once, and returns a factory for requests.
     pub(crate) fn request_factory(
         &self,

@@ -66,6 +66,8 @@ pub struct Integration {
     target: scoped::TargetCache,
     /// Set if it is a copy that reaches one person.
     contact: Option<&'static contact::Carrier>,
+    /// For such a copy, the integration that it was made from.
+    pub carried_by: Option<Channel>,
 }
 
 /// Context for decoding receivers.
@@ -191,6 +193,7 @@ impl<'a> ReceiverDecoder<'a> {
             library: self.library.clone(),
             target: scoped::TargetCache::default(),
             contact: None,
+            carried_by: None,
         };
         compatibility::warn(table, kind.key);
         check::combinations(table, &integration);

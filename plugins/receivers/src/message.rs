@@ -25,6 +25,9 @@ use crate::{
     setting::{BLANK, Param, Setting},
 };
 
+/// A title of this many bytes is shown in full. Discord has the lowest limit: 256, after escaping.
+const MAX_COMPLETE_TITLE: usize = 200;
+
 type RequestFactory = Box<dyn Fn(Method, &str) -> RequestBuilder + Send + Sync>;
 
 /// A rendered notification for one integration.
@@ -116,7 +119,11 @@ impl RenderedMessage {
         });
         let mut context = RenderContext::new(now, &rendered_message.external_url);
         rendered_message.render_route_labels(&mut context);
-        let data = if has_templates { rendered_message.data() } else { template::Value::Nil };
+        let data = if has_templates {
+            rendered_message.data(rendered_message.title_has_summary(&mut context))
+        } else {
+            template::Value::Nil
+        };
         for (key, setting) in &rendered_message.integration.settings {
             let mut errors = Vec::new();
             rendered_message.values.insert(key, setting.value(&data, &mut context, &mut errors)?);
@@ -131,7 +138,7 @@ impl RenderedMessage {
             return;
         }
         let library = &self.integration.library;
-        let (rendered, failure) = library.render_route_labels(&sources, &self.data(), context);
+        let (rendered, failure) = library.render_route_labels(&sources, &self.data(false), context);
         self.notification.route_labels = rendered;
         self.template_errors.extend(failure.map(|reason| ("route.labels", reason)));
     }
@@ -186,8 +193,31 @@ impl RenderedMessage {
         [true, false].into_iter().filter_map(part).collect::<Vec<_>>().join("; ")
     }
 
+    /// True if there is one alert, and the title shows its complete summary. The title may be the user's own template.
+    fn title_has_summary(&self, context: &mut RenderContext) -> bool {
+        let [(_, alert)] = &self.notification.alerts[..] else { return false };
+        // A text that the user has changed, even in a part such as the list of alerts, stays complete.
+        if !self.is_plain("text") && !self.is_plain("message") {
+            return false;
+        }
+        let summary = alert.annotations.get("summary").unwrap_or(&alert.default_summary);
+        // Only the text says that a rule was removed.
+        if alert.is_removed || summary.is_empty() {
+            return false;
+        }
+        let Some(title) = self.integration.settings.get("title") else {
+            // The first line of the built-in message is `__subject`: the headline, or else the summary.
+            let headline = self.headline();
+            return headline.is_empty() || headline.contains(summary.as_str());
+        };
+        let title = title.value(&self.data(false), context, &mut Vec::new()).unwrap_or_default();
+        title.as_str().is_some_and(|title| {
+            title.len() <= MAX_COMPLETE_TITLE && title.contains(summary.as_str())
+        })
+    }
+
     /// Returns Alertmanager's template data, plus our own fields.
-    fn data(&self) -> template::Value {
+    fn data(&self, title_has_summary: bool) -> template::Value {
         let alerts = self.notification.alerts.iter().map(|(fingerprint, alert)| {
             fields([
                 ("Status", status(alert.is_firing()).into()),
@@ -221,6 +251,8 @@ impl RenderedMessage {
             ("AcknowledgedBy", self.acknowledged_by().into()),
             ("DashboardURL", self.dashboard_url().into()),
             ("Headline", self.headline().into()),
+            ("Severity", self.severity().into()),
+            ("TitleHasSummary", template::Value::Bool(title_has_summary)),
             ("Removed", template::Value::Bool(self.is_removal())),
         ])
     }

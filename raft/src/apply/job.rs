@@ -11,6 +11,8 @@ use crate::command::{JobEvent, Push, Rejection, Reply};
 
 /// The metric for the time from the start of a run to its report.
 const DURATION: &str = "run_duration_seconds";
+/// The first rules version whose reasons have a readable time, instead of RFC 3339.
+const READABLE_TIME_RULES: u32 = 9;
 
 pub(super) fn apply(context: &mut Context<'_>, id: &ResourceId, event: &JobEvent) -> Reply {
     let Some(mut resource) = context.resource(id).map(|row| (**row).clone()) else {
@@ -130,13 +132,8 @@ fn miss(context: &mut Context<'_>, mut resource: Resource, due: Moment, reason: 
     job.settled =
         Moment { shard: now.shard.minus(grace), wall: now.wall.minus(grace).max(due.wall) };
     job.started = None;
-    // Reasons are replicated state: changing these texts requires a new rules version.
     let last = job.before_miss.get_or_insert_with(|| {
-        match (state.pushed_at, state.health.last_result()) {
-            (Some(_), Some(last)) => format!("the last report was {last}"),
-            (Some(at), None) => format!("the last report was at {at}"),
-            (None, _) => "this check has never reported".to_owned(),
-        }
+        describe_last_report(state.pushed_at, state.health.last_result(), context.rules())
     });
     let note = if may_be_lost { ", but the monitor was unavailable then" } else { "" };
     let reason = model::outcome::sanitize(&format!("{reason}{note}; {last}"));
@@ -153,6 +150,30 @@ fn miss(context: &mut Context<'_>, mut resource: Resource, due: Moment, reason: 
     events::evaluate(context, resource, input);
 }
 
+/// Reasons are replicated state: changing these texts requires a new rules version.
+fn describe_last_report(at: Option<WallTime>, result: Option<String>, rules: u32) -> String {
+    match (at, result) {
+        (Some(_), Some(last)) => format!("the last report was {last}"),
+        (Some(at), None) if rules >= READABLE_TIME_RULES => {
+            format!("the last report was at {}", at.readable())
+        }
+        (Some(at), None) => format!("the last report was at {at}"),
+        (None, _) => "this check has never reported".to_owned(),
+    }
+}
+
 pub(super) fn now(context: &Context<'_>) -> Moment {
     Moment { shard: context.now(), wall: context.leader_clock() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_time_of_the_last_report_is_readable_once_all_nodes_are_upgraded() {
+        let describe = |rules| describe_last_report(Some(WallTime(0)), None, rules);
+        assert_eq!(describe(8), "the last report was at 1970-01-01T00:00:00.000Z");
+        assert_eq!(describe(9), "the last report was at 1970-01-01 00:00:00 UTC");
+    }
 }

@@ -122,6 +122,7 @@ fn outcome(
     node: NodeId,
     name: &str,
     response: Result<Vec<u8>, PeerError>,
+    name_of: impl Fn(NodeId) -> String,
 ) -> Result<Vec<u8>, PeerCallError> {
     let response = match response {
         Ok(bytes) => decode(&bytes).map_err(|error| PeerCallError::Unknown(error.to_string()))?,
@@ -132,19 +133,22 @@ fn outcome(
             NodeResponse::Unsupported
         }
         Err(error @ PeerError::Unreachable { .. }) => {
-            return Err(PeerCallError::NotSent(error.to_string()));
+            return Err(PeerCallError::NotSent(error.describe(name_of)));
         }
         Err(
             error @ (PeerError::TimedOut { .. }
             | PeerError::Lost { .. }
             | PeerError::Rejected { .. }),
-        ) => return Err(PeerCallError::Unknown(error.to_string())),
+        ) => return Err(PeerCallError::Unknown(error.describe(name_of))),
     };
     match response {
         NodeResponse::Called(body) => Ok(body),
-        NodeResponse::Starting => Err(PeerCallError::NotSent(format!("node {node} is starting"))),
+        NodeResponse::Starting => {
+            Err(PeerCallError::NotSent(format!("node {} is starting", name_of(node))))
+        }
         NodeResponse::Unsupported => Err(PeerCallError::Unsupported(format!(
-            "node {node} does not support the call `{name}`; upgrade it if it runs an older version"
+            "node {} does not support the call `{name}`; upgrade it if it runs an older version",
+            name_of(node)
         ))),
         NodeResponse::Report(_) | NodeResponse::Done | NodeResponse::Sinks(_) => {
             Err(PeerCallError::Unknown("the node sent an unexpected response".to_owned()))
@@ -208,6 +212,7 @@ impl ClusterManager {
         transit: Duration,
     ) -> Result<Vec<u8>, PeerCallError> {
         let call = request(name, body, time_limit).to_call(time_limit + transit);
-        outcome(node, name, self.transport.call(node, call).await)
+        let response = self.transport.call(node, call).await;
+        outcome(node, name, response, |node| self.node_name(node))
     }
 }

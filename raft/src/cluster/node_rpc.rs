@@ -77,7 +77,8 @@ impl ClusterManager {
         deadline: Duration,
     ) -> Result<NodeResponse, String> {
         let call = request.to_call(deadline);
-        let response = self.transport.call(node, call).await.map_err(|e| e.to_string())?;
+        let response = self.transport.call(node, call).await;
+        let response = response.map_err(|error| error.describe(|node| self.node_name(node)))?;
         decode(&response).map_err(|error| error.to_string())
     }
 

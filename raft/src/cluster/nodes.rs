@@ -19,6 +19,12 @@ impl ClusterManager {
         state.nodes.iter().map(|(id, record)| (*id, record.clone())).collect()
     }
 
+    /// Returns the name of a node, or its id if the local replica of `meta` does not have it.
+    pub(crate) fn node_name(&self, node: NodeId) -> String {
+        let state = self.groups.meta().replica.state.read();
+        state.nodes.get(&node).map_or_else(|| node.to_string(), |record| record.facts.name.clone())
+    }
+
     /// Joins a node to the cluster. A retry with the same key gets the same id.
     pub(crate) async fn admit_node(
         &self,

@@ -23,7 +23,7 @@ mod standalone;
 mod tests;
 mod validate;
 
-use std::time::Duration;
+use std::{fmt, time::Duration};
 
 use futures_util::future::BoxFuture;
 use model::NodeId;
@@ -69,7 +69,6 @@ pub enum Priority {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum PeerError {
     /// There is no connection to the node.
-    #[error("node {node} cannot be reached: {detail}")]
     Unreachable {
         /// The node.
         node: NodeId,
@@ -77,7 +76,6 @@ pub enum PeerError {
         detail: String,
     },
     /// The call timed out. The node may have executed it.
-    #[error("node {node} did not respond within {deadline:?}")]
     TimedOut {
         /// The node.
         node: NodeId,
@@ -85,19 +83,44 @@ pub enum PeerError {
         deadline: Duration,
     },
     /// The connection was lost before the response. The node may have executed the call.
-    #[error("the connection to node {node} was lost before it responded")]
     Lost {
         /// The node.
         node: NodeId,
     },
     /// The node rejected the call.
-    #[error("node {node} rejected the request: {detail}")]
     Rejected {
         /// The node.
         node: NodeId,
         /// Its reason.
         detail: String,
     },
+}
+
+impl PeerError {
+    /// Describes the failure, with the name that `name_of` gives the node.
+    pub(crate) fn describe(&self, name_of: impl Fn(NodeId) -> String) -> String {
+        match self {
+            Self::Unreachable { node, detail } => {
+                format!("node {} cannot be reached: {detail}", name_of(*node))
+            }
+            Self::TimedOut { node, deadline } => {
+                format!("node {} did not respond within {deadline:?}", name_of(*node))
+            }
+            Self::Lost { node } => {
+                format!("the connection to node {} was lost before it responded", name_of(*node))
+            }
+            Self::Rejected { node, detail } => {
+                format!("node {} rejected the request: {detail}", name_of(*node))
+            }
+        }
+    }
+}
+
+/// For logs: a transport knows only the ids of nodes.
+impl fmt::Display for PeerError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.describe(|node| node.to_string()))
+    }
 }
 
 /// Carries calls between nodes.

@@ -30,8 +30,9 @@ impl Groups {
             }
             for (resource, since) in std::mem::take(&mut affected) {
                 let reason = format!(
-                    "the disk of data_dir was full from {since} to {}: no check results were recorded",
-                    self.now()
+                    "the disk of data_dir was full from {} to {}: no check results were recorded",
+                    since.readable(),
+                    self.now().readable()
                 );
                 let shard = self.shard_of(&resource);
                 let command = Command::RecordOutage { resource: resource.clone(), reason };

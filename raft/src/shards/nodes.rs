@@ -145,8 +145,7 @@ impl Shards {
     /// Returns a node's name, or its id if the local replica of `meta` does not have the node.
     #[must_use]
     pub fn node_name(&self, node: NodeId) -> String {
-        let state = self.groups().meta().replica.state.read();
-        state.nodes.get(&node).map_or_else(|| node.to_string(), |record| record.facts.name.clone())
+        self.manager.node_name(node)
     }
 
     /// The member of the cluster with this name.

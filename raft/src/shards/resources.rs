@@ -154,6 +154,14 @@ impl Shards {
         self.groups().resources(shard)
     }
 
+    /// Returns the resources whose ids equal `id` if letter case is ignored, from the local replicas.
+    #[must_use]
+    pub fn local_ignoring_case(&self, id: &ResourceId) -> Vec<Arc<Resource>> {
+        self.shard_ids()
+            .flat_map(|shard| self.groups().local_ignoring_case(shard, id.as_str()))
+            .collect()
+    }
+
     /// Like [`Shards::resources`], with the disk-full status of this node's host overlaid as in lists.
     #[must_use]
     pub fn local_resources_with_overlay(&self, shard: ShardId) -> Vec<Arc<Resource>> {

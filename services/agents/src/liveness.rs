@@ -8,6 +8,7 @@ use model::{
     HealthStatus, Metrics, Outcome, Resource, ResourceId, WallTime,
     agent::host_id,
     diagnosis::Diagnosis,
+    fault::FAULT_RULES,
     kind::{Check, Key, Metric},
     legacy_text,
 };
@@ -129,6 +130,12 @@ impl LivenessProbe {
             metrics.set(LAST_HEARD, since.0 as f64 / 1e3);
             let has_lost_its_node = hub.directory.lock().has_lost_its_node(agent);
             let note = if has_lost_its_node { NOT_RECONNECTED } else { "" };
+            // Version 0.4.0 reads the time back from this text.
+            let since = if hub.shards.rules_version() < FAULT_RULES {
+                since.to_string()
+            } else {
+                since.readable()
+            };
             format!("silent since {since}{note}")
         } else {
             format!("revoked or never enrolled; enrol the agent, or delete {}", self.id)

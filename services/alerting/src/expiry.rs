@@ -84,15 +84,16 @@ impl Expiring {
 
     fn into_problem(self, now: WallTime) -> NodeProblem {
         let Self { kind, name, at, owner } = self;
+        let time = at.readable();
         // The node is no label, because the certificates of all nodes usually expire together.
         let certificate = |label: &str, summary: &str| {
             NodeProblem::new(OwnProblem::CertificateExpiring, summary)
                 .with_label("certificate", label)
-                .with_subjects([format!("{name} (valid until {at})")])
+                .with_subjects([format!("{name} (valid until {time})")])
         };
         let other = |label: &str, noun: &str| {
             let verb = if at <= now { "expired" } else { "expires" };
-            NodeProblem::new(OwnProblem::Expiring, format!("the {noun} {name} {verb} at {at}"))
+            NodeProblem::new(OwnProblem::Expiring, format!("the {noun} {name} {verb} at {time}"))
                 .with_label("kind", label)
                 .with_label("object", &name)
                 .with_owner(owner.clone())

@@ -50,7 +50,14 @@ pub(crate) fn records(shards: &Shards, settings: &Settings, receipts: &[Receipt]
             .entry(channel)
             .or_insert_with(|| LastDelivery::of(shards, &integration.channel));
         last.error = outcome.error().map(str::to_owned);
-        if last.error.is_none() {
+        if last.error.is_some() {
+            continue;
+        }
+        last.success = Some(shards.now());
+        // A carrier does not get the errors, which can quote a person's address.
+        if let Some(carrier) = &integration.carried_by {
+            let last =
+                changed.entry(&carrier.name).or_insert_with(|| LastDelivery::of(shards, carrier));
             last.success = Some(shards.now());
         }
     }
@@ -60,6 +67,10 @@ pub(crate) fn records(shards: &Shards, settings: &Settings, receipts: &[Receipt]
 /// Returns deletions for the records of removed integrations.
 pub(crate) fn obsolete(shards: &Shards, settings: &Settings) -> Vec<Change> {
     let all = DELIVERIES.records(shards, "");
-    let removed = all.iter().filter(|record| !settings.integrations.contains_key(record.name()));
+    let exists = |name: &str| {
+        settings.integrations.contains_key(name)
+            || settings.carriers.values().any(|carrier| carrier.channel.name == name)
+    };
+    let removed = all.iter().filter(|record| !exists(record.name()));
     removed.map(|record| DELIVERIES.delete(record.name())).collect()
 }

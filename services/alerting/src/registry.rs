@@ -73,11 +73,11 @@ impl Pager {
     pub fn receivers(&self, settings: &Settings) -> Vec<ReceiverStatus> {
         let routed = settings.dispatch.routed();
         let status = |(name, channels): (&String, &Vec<Channel>)| {
-            let last: Vec<_> =
-                channels.iter().map(|one| LastDelivery::of(&self.0.shards, one)).collect();
             let is_contacts_only = settings.dispatch.contacts_only.contains(name);
             let carrier = settings.carriers.get(name).filter(|_| is_contacts_only);
             let shown = channels.iter().chain(carrier.map(|carrier| &carrier.channel));
+            let last: Vec<_> =
+                shown.clone().map(|one| LastDelivery::of(&self.0.shards, one)).collect();
             ReceiverStatus {
                 name: name.clone(),
                 kinds: shown.map(|channel| channel.kind().to_owned()).collect(),

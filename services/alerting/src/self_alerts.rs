@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use alerts::{DesiredAlert, OwnProblem, Scope};
+use alerts::{DesiredAlert, OwnProblem, Scope, channel_title};
 use futures_util::future::join_all;
 use model::{Millis, ShardId};
 use raft::{NodeStanding, SinkState};
@@ -125,7 +125,7 @@ fn alerting_failures(leader: &LeaderState, settings: &Settings) -> Vec<DesiredAl
         let alert = settings.self_alert(
             OwnProblem::ReceiverFailing,
             &[("channel", channel)],
-            format!("notifications do not reach {channel}: {reason}"),
+            format!("notifications do not reach {}: {reason}", channel_title(channel)),
         );
         match settings.integrations.get(channel) {
             Some(integration) => settings.for_team(alert, &integration.channel.scope),

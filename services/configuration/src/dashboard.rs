@@ -1,19 +1,26 @@
 //! The schema of a dashboard.
 
+#[doc(hidden)]
+pub mod fuzzing;
+mod panel;
 mod record;
+mod style;
 mod variable;
 
 use std::collections::BTreeSet;
 
-use api_types::dashboards::{Dashboard, KINDS, Panel, PanelQuery};
+use api_types::dashboards::Dashboard;
 use model::{
     ResourceId,
-    decode::{Fields, boolean, integer, word},
+    decode::{Fields, word},
     kind::{Key, ValueType},
 };
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 use series::Scope;
 
+pub(crate) use panel::first_addition;
+use panel::read_panel;
 pub use record::normalize;
 pub(crate) use record::{decode, encode};
 use variable::read_variables;
@@ -21,7 +28,7 @@ use variable::read_variables;
 pub(crate) const KEY: Key = Key::new(
     "dashboards",
     ValueType::Any,
-    "A list of dashboards, each with a `name` and the keys of `PUT /api/v1/dashboards/NAME`.",
+    "A list of dashboards, each with a `name` and the keys of `PUT /api/v1/dashboards/NAME`, or a `file`, which can be an export from Grafana.",
 );
 
 /// Returns a decoder for any string with a length limit in characters.
@@ -38,6 +45,12 @@ pub fn one_of(words: &'static [&'static str]) -> impl Fn(&Value) -> Result<Strin
         let known = value.as_str().filter(|word| words.contains(word));
         known.map(str::to_owned).ok_or_else(|| format!("expected one of {}", words.join(", ")))
     }
+}
+
+/// Decodes a variant of an enum from its name.
+fn variant<T: DeserializeOwned>(value: &Value) -> Result<T, String> {
+    let name = Value::String(text(40)(value)?);
+    serde_json::from_value(name).map_err(|error| error.to_string().replace("variant", "value"))
 }
 
 /// Decodes a dashboard, without its name.
@@ -72,20 +85,4 @@ pub(crate) fn validate_all(root: &mut Fields<'_>) {
         }
         Some(read(fields))
     });
-}
-
-fn read_panel(fields: &mut Fields<'_>) -> Panel {
-    Panel {
-        title: fields.required("title", text(200)).unwrap_or_default(),
-        kind: fields.required("kind", one_of(&KINDS)).unwrap_or_default(),
-        width: fields.optional("width", integer(1, 12)).unwrap_or(6),
-        unit: fields.optional("unit", text(40)).unwrap_or_default(),
-        text: fields.optional("text", text(8_000)).unwrap_or_default(),
-        queries: fields.each("queries", 20, |fields| {
-            let legend = fields.optional("legend", text(200)).unwrap_or_default();
-            Some(PanelQuery { expr: fields.required("expr", text(8_000))?, legend })
-        }),
-        collapsed: fields.optional("collapsed", boolean),
-        repeat: fields.optional("repeat", text(100)),
-    }
 }

@@ -209,8 +209,9 @@ impl Files {
             Some(base.join("conf.d/*.yml")),
             key_file,
         ];
+        let read = inputs.settings.files.iter().cloned();
         Self {
-            patterns: own.into_iter().flatten().chain(included).collect(),
+            patterns: own.into_iter().flatten().chain(read).chain(included).collect(),
             needs_restart: Vec::new(),
             load_id: uuid::Uuid::new_v4(),
             places: inputs.settings.places.clone(),

@@ -4,6 +4,7 @@
 
 mod content;
 mod secret_users;
+mod selections;
 mod write;
 
 use alerts::{Person, TEAM_PREFIX};
@@ -265,6 +266,7 @@ impl Configuration {
             return Err(Error::Conflict(detail.to_owned()));
         }
         document["name"] = name.into();
+        self.require_known_keys(&json!({"dashboards": [document]}))?;
         Ok(document)
     }
 

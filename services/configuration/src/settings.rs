@@ -75,6 +75,8 @@ pub struct FileSettings {
     pub warnings: Vec<ConfigProblem>,
     pub(crate) included: Included,
     pub(crate) places: Places,
+    /// The files of the document itself, which include those of its dashboards.
+    pub(crate) files: Vec<PathBuf>,
 }
 
 /// The main file or the file in `conf.d` that declares each object, by its kind and name.
@@ -155,7 +157,7 @@ pub fn read_settings(
     crate::preserve::reject_hidden_credentials(root, build.kinds, context.problems);
     let settings = decoder.decode(document, context);
     let (included, warnings) = included.finish();
-    FileSettings { settings, warnings, included, places }
+    FileSettings { settings, warnings, included, places, files: context.files() }
 }
 
 fn places(document: &Value, context: &Context<'_>) -> Places {

@@ -86,4 +86,9 @@ impl Alertmanagers {
     pub async fn request(&self, url: Url) -> Result<RequestBuilder, String> {
         Ok(self.access.request(Method::POST, url).await?.timeout(self.timeout.as_duration()))
     }
+
+    /// Discards the cached OAuth 2.0 token, so that the next request gets a new one.
+    pub fn expire_token(&self) {
+        self.access.expire_token();
+    }
 }

@@ -135,7 +135,8 @@ impl Repairer {
                 Err(reason) => Err(reason),
             };
             let Err(reason) = copied else { return Ok(()) };
-            failure = Some(Unavailable(format!("node {node}: {reason}")));
+            let name = self.shared.shards.node_name(node);
+            failure = Some(Unavailable(format!("node {name}: {reason}")));
         }
         // While a node that may have everything is unreachable, copying from the others would only be repeated.
         failure.map_or(Ok(()), Err)?;

@@ -7,7 +7,7 @@ use std::{
 
 use jiff::tz::TimeZone;
 use model::{
-    Labels, Resource, ResourceId,
+    Labels, Resource, ResourceId, ResourceSpec,
     decode::{resource_id, word},
     kind::{Key, Table, ValueType},
     selector::{MAX_SELECTOR, Selector},
@@ -146,6 +146,23 @@ impl StatusPage {
             selector: selector(table, "components"),
             components,
         })
+    }
+
+    /// Returns the name in its URL.
+    #[must_use]
+    pub fn name(&self) -> &str {
+        &self.name
+    }
+
+    /// Returns the selectors of the page and of its components that match none of these resources in its scope.
+    #[must_use]
+    pub fn unmatched_selectors(&self, specs: &[&ResourceSpec]) -> Vec<&Selector> {
+        let is_unmatched = |selector: &&Selector| {
+            let mut in_scope = specs.iter().filter(|spec| self.scope.selector().contains(spec));
+            !in_scope.any(|spec| selector.matches(&spec.labels))
+        };
+        let of_components = self.components.iter().filter_map(|one| one.selector.as_ref());
+        self.selector.iter().chain(of_components).filter(is_unmatched).collect()
     }
 
     /// Returns the components from the local replicas, and warnings for operators, which are not public.

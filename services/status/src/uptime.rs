@@ -38,17 +38,25 @@ pub struct Covered {
 }
 
 impl Period<'_> {
+    /// Returns the whole period, or `None` if it is not a valid month or year.
+    #[must_use]
+    pub fn range(self, zone: &TimeZone, now: WallTime) -> Option<Range<WallTime>> {
+        match self {
+            Self::Last(length) => Some(now.minus(length)..now),
+            Self::Month(month) => calendar_months(&format!("{month}-01"), 1, zone),
+            Self::Year(year) => calendar_months(&format!("{year}-01-01"), 12, zone),
+            Self::Between { from, to } => Some(from..to),
+        }
+    }
+
     /// Returns the part of the period within the last [`MAX_PERIOD`], or `None` if there is none or if a length of time
     /// exceeds it.
     #[must_use]
     pub fn covered(self, zone: &TimeZone, now: WallTime) -> Option<Covered> {
-        let range = match self {
-            Self::Last(length) if length > MAX_PERIOD => return None,
-            Self::Last(length) => now.minus(length)..now,
-            Self::Month(month) => calendar_months(&format!("{month}-01"), 1, zone)?,
-            Self::Year(year) => calendar_months(&format!("{year}-01-01"), 12, zone)?,
-            Self::Between { from, to } => from..to,
-        };
+        if matches!(self, Self::Last(length) if length > MAX_PERIOD) {
+            return None;
+        }
+        let range = self.range(zone, now)?;
         let oldest = now.minus(MAX_PERIOD);
         let warning = (range.start < oldest).then(|| {
             format!(

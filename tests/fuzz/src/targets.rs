@@ -21,6 +21,7 @@ const TARGETS: &[(&str, Property)] = &[
     ("docker_api", source_docker::fuzzing::responses),
     ("duration", model::fuzzing::duration),
     ("exposition", wire::fuzzing::exposition),
+    ("grafana", configuration::dashboard::fuzzing::grafana),
     ("grpc_health", checks::fuzzing::grpc_health),
     ("host_files", checks::fuzzing::host_files),
     ("http_answer", http_answer),

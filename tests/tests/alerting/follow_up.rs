@@ -37,7 +37,7 @@ async fn a_failed_call_escalates_at_once_and_an_acknowledgement_in_pagerduty_sho
     let chat = calls(&to, "/chat", 2).await?;
     ensure!(chat[1].body["text"].to_string().contains("Acknowledged by Bob in PagerDuty"));
     let show = ["incidents", "show", "1"];
-    wait_for_output(&node, &show, "not sent to ann/twilio[0]: the call was not answered").await?;
+    wait_for_output(&node, &show, "not sent to ann via twilio: the call was not answered").await?;
     let (polls, events): (Vec<_>, Vec<_>) =
         to.calls("/pagerduty").into_iter().partition(|call| call.method == Method::GET);
     assert_eq!(polls[0].headers["authorization"], "Token token=read-only");

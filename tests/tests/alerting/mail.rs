@@ -69,7 +69,7 @@ async fn integration_mail_arrives_as_one_thread_and_each_rejection_has_the_right
     })
     .await?;
     post(&node.client(), &alert, false).await?;
-    wait_for_output(&node, &["incidents", "show", "1"], "good/email[0]: resolved").await?;
+    wait_for_output(&node, &["incidents", "show", "1"], "good via email: resolved").await?;
     let log = node.log(10_000);
     let names_it =
         |line: &str| line.contains("rejected a recipient") && line.contains("553@example.net");

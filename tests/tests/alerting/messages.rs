@@ -42,9 +42,9 @@ async fn chat_messages_name_the_resource_and_the_downtime_and_distinguish_remova
         // The second case is the placeholder page of a binary built without Node.js.
         ensure!(page.contains("<html") || page.contains("without the web UI"), "{url}: {page}");
     }
+    ensure!(title.contains("503") && !text.contains("CRITICAL"), "{title}\n{text}");
     for fact in [
-        "503",
-        &format!("Target: {}/down", to.url),
+        format!("Target: {}/down", to.url).as_str(),
         "Since: 2",
         "team=shop",
         &format!("Incident 1: {link}"),

@@ -52,7 +52,7 @@ async fn receivers_in_the_main_file_are_notified_and_a_test_shows_the_real_error
     assert_eq!(failed.status.code(), Some(1));
     assert_eq!(
         String::from_utf8(failed.stdout)?,
-        "bad/webhook[0]: failed: HTTP 403 invalid_token\n"
+        "bad via webhook: failed: HTTP 403 invalid_token\n"
     );
     stdout_of(node.cli(&["notify", "test", "pager"])?)?;
     let actions: Vec<_> =

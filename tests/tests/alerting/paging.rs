@@ -131,7 +131,7 @@ async fn a_rack_and_its_hosts_failing_in_any_order_cause_one_page_and_one_resolv
             declare(&client, "host:well", &[]).await?;
             declare(&client, "host:alone", &["host:well"]).await?;
             report(&client, "host:alone", "critical").await?;
-            wait_for_output(&node, &["why-not", "host:alone"], "team/webhook[0] was notified")
+            wait_for_output(&node, &["why-not", "host:alone"], "team via webhook was notified")
                 .await?;
             node.kill()?;
             node.launch().await?;
@@ -196,7 +196,7 @@ async fn an_unacknowledged_incident_escalates_and_a_link_acknowledges_only_on_po
     wait_for_output(&node, &["on-call"], "ann").await?;
     post(&client, &[json!({"alertname": "Test"})], false).await?;
     let report =
-        wait_for_output(&node, &["incidents", "report", "1"], r"sent to ann/webhook[0]: resolved")
+        wait_for_output(&node, &["incidents", "report", "1"], "sent to ann via webhook: resolved")
             .await?;
     ensure!(
         report.contains("escalated to ann after 1s") && report.contains(r"\<!channel>"),

@@ -87,7 +87,7 @@ async fn each_kind_fires_and_resolves_in_its_own_format_and_escapes_markup() -> 
             wait_for_output(
                 &node,
                 &["incidents", "show", "1"],
-                &format!("{kind}/{kind}[0]: {status}"),
+                &format!("{kind} via {kind}: {status}"),
             )
             .await?;
         }

@@ -136,9 +136,15 @@ async fn an_incident_of_a_rule_finds_the_failed_dependency_and_earlier_incidents
     assert_eq!([&unknown["resources"], &unknown["suspects"]], [&json!([]); 2]);
     ensure!(unknown["notes"].to_string().contains("name no known resource"), "{unknown}");
 
+    let window = json!({"resource_ids": ["service:other"], "ends_at": WallTime(now() + 60_000), "reason": "move"});
+    client.put_maintenance("work", &window).await?.success()?;
     report(&client, "db", "critical", json!({})).await?;
     let own = causes(&client, &incident(&client, "service:db").await?).await?;
     assert_eq!(own["suspects"], json!([]), "a failure is no evidence against itself");
+    let changes = lines(&own["changes"], &["kind", "resource_id"]);
+    let is_candidate =
+        |one: &String| one == "configuration null" || one == "declaration service:db";
+    assert!(changes.iter().all(is_candidate), "neither the outage nor the window: {own}");
     let earlier = causes(&client, &format!("incident={}", unknown["incident"])).await?;
     assert_eq!(earlier["suspects"], json!([]), "the database failed after it began");
     assert_eq!(earlier["changes"], unknown["changes"]);
@@ -187,6 +193,7 @@ async fn an_incident_has_its_deployment_and_the_scraped_counter_that_jumped() ->
     assert_eq!(suspects, ["service:db rate(lock_waits_total)"], "{found}");
     let changes = lines(&found["changes"], &["related", "summary"]);
     assert!(changes[0].starts_with("true Deploy (job=shop)"), "{found}");
+    assert_eq!(lines(&found["changes"], &["is_likely_cause"])[..2], ["true", "null"], "{found}");
     assert!(changes.iter().any(|one| one.starts_with("false Deploy (job=bank)")), "{found}");
 
     for job in ["shop", "bank"] {

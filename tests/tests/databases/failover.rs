@@ -54,7 +54,7 @@ async fn integration_databases_a_failover_pages_once_and_a_restart_of_the_node_r
     assert_eq!(webhook.notified(&monitor, "failover").await?, ["database:pg1 firing"]);
 
     standby.run("ALTER SYSTEM SET primary_conninfo = ''; SELECT pg_reload_conf()").await?;
-    why_not(&monitor, name, "team/webhook[0] was notified").await?;
+    why_not(&monitor, name, "team via webhook was notified").await?;
     monitor.node.kill()?;
     monitor.node.launch().await?;
     checked_twice(&monitor, name).await?;

@@ -2,13 +2,13 @@
 
 mod adjustments;
 mod command_line;
+mod contacts;
 mod findings;
 mod isolation;
 mod members;
 mod named;
 mod observer;
 mod on_call;
-mod people;
 mod protocols;
 mod queries;
 mod references;

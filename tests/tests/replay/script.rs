@@ -20,7 +20,7 @@ enum Releases {
     Only(String),
 }
 
-/// The treatment of `<<TEXT>>`, a change that the upgrade guide prescribes to get the old result.
+/// The treatment of `<<TEXT>>`, a change that the changelog prescribes to get the old result.
 #[derive(Clone, Copy)]
 pub(crate) enum Remedies {
     Apply,

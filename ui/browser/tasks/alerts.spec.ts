@@ -119,7 +119,7 @@ test("write a rule", async ({ operator, page, cluster: { node }, mock }) => {
     "What is broken?",
     "What changed before?",
     "Who is affected?",
-    "Who is working on it?",
+    "Notes",
     "Timeline",
   ]);
   expect(await pageProblems(page)).toEqual([]);
@@ -171,6 +171,7 @@ test.describe(() => {
     await expect(page.getByRole("figure")).toContainText(/queue_length.*35.*20/);
     await expect(page.getByText("Kasse Köln is CRITICAL").first()).toBeInViewport({ ratio: 1 });
     await expect(page.getByRole("button", { name: "Acknowledge" })).toBeInViewport({ ratio: 1 });
+    await expect(page.getByRole("region", { name: "Responders" })).toBeInViewport({ ratio: 1 });
     expect(await pageProblems(page)).toEqual([]);
     await operator.click("Acknowledge");
     await expect(page.getByText("Acknowledged by sam").first()).toBeInViewport();

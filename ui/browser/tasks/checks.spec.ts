@@ -43,13 +43,15 @@ test("edit a check", async ({ operator, page, cluster: { node }, mock }) => {
   await expect.poll(() => mock.requests[1]?.headers["x-api-key"]).toBe("hidden");
 });
 
-test("clone a check", async ({ operator, cluster: { node }, mock }) => {
+test("clone a check", async ({ operator, page, cluster: { node }, mock }) => {
   await addCheck(node, "catalogue", `${mock.url}/en`, { failures: 7 });
   await openCheck(operator, "catalogue");
   await operator.click("More actions");
   await operator.click("Clone");
   await operator.fill("URL", `${mock.url}/de`);
+  const saving = page.waitForRequest((request) => request.method() === "PUT");
   await operator.click("Save");
+  expect(new URL((await saving).url()).searchParams.get("clone_of")).toMatch(/:catalogue$/);
   expect(await node.request("GET", pathOf("catalogue-copy"))).toMatchObject({
     check: { http: { url: `${mock.url}/de` } },
     failures: 7,

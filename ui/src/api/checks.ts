@@ -14,6 +14,10 @@ import type { Resource } from "./types";
 
 export const resourcePath = (id: string): string => `${INFRASTRUCTURE}/resources/${encodeSegment(id)}`;
 
+/** The path that declares a resource. A clone names its original, from which the node copies hidden values. */
+export const savePath = (id: string, original?: string): string =>
+  resourcePath(id) + (original ? `?${new URLSearchParams({ clone_of: original })}` : "");
+
 /** Unlike `write`, this causes no refetch, because these requests change nothing. */
 async function post<T>(action: string, body: object): Promise<T> {
   const options = { method: "POST", headers: { "content-type": "application/json" }, body: JSON.stringify(body) };
@@ -52,6 +56,9 @@ export async function getDeclaration(id: string): Promise<SavedDeclaration> {
 
 /** The header that makes a write fail if the declaration has changed since `resource` was read. */
 export const ifUnchanged = ({ generation, revision }: Resource) => ({ "if-match": `"g${generation}.r${revision}"` });
+
+/** A person adds a check. What a source discovers is a resource. */
+export const nounOf = ({ check }: Pick<Resource, "check">): string => ("source" in check ? "resource" : "check");
 
 /** Names the place that declares a resource which the API does not own. */
 export async function declaringPlace({ resource_id, managed_by, declared_in }: Resource): Promise<string> {

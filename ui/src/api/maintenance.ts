@@ -1,5 +1,6 @@
 // Maintenance windows and pauses. A pause is a window that is named after its resource and never ends.
 
+import { readable } from "../base/sentences";
 import { encodeSegment } from "../base/url";
 import { INFRASTRUCTURE, write } from "./client";
 import type { MaintenanceWindow, Resource } from "./types";
@@ -34,8 +35,9 @@ export async function endOccurrence(window: MaintenanceWindow): Promise<() => Pr
 
 export const isPaused = ({ reason_code }: Pick<Resource, "reason_code">): boolean => reason_code === "paused";
 
-/** Replaces the internal name of a pause in a reason. */
+/** Returns the reason for a health status, without the internal name of a pause or window. */
 export function readableReason(resource: Pick<Resource, "resource_id" | "reason" | "reason_code">): string {
   if (isPaused(resource)) return "until someone resumes it";
-  return resource.reason.replace(`maintenance ${pauseName(resource.resource_id)} is over`, "resumed");
+  const reason = readable(resource.reason.replace(`maintenance ${pauseName(resource.resource_id)} is over`, "resumed"));
+  return reason === "maintenance" ? "planned downtime" : reason;
 }

@@ -118,9 +118,9 @@ export async function evaluate(
   period: TimeRange,
   points: number,
   signal?: AbortSignal,
-  limit = MAX_SERIES,
+  { limit = MAX_SERIES, minStep = 1 } = {},
 ): Promise<QueryResult> {
-  const step = stepOf(period, points > 1 ? points : 240);
+  const step = Math.max(Math.ceil(minStep), stepOf(period, points > 1 ? points : 240));
   const shared = { query: expandVariables(expr, period, step), limit: `${limit}` };
   // Align to the step, so that the graph keeps its shape between refreshes.
   const [start, end] = [period.from, period.to].map((at) => `${Math.floor(at / 1000 / step) * step}`);
@@ -145,6 +145,29 @@ export async function evaluateSteps(
     limit: `${MAX_SERIES}`,
   };
   return parseResult(await getOrPost<QueryResponse>("/api/v1/query_range", parameters, signal), period, step);
+}
+
+/** One observation behind a series, with labels such as `trace_id`. */
+export interface Exemplar {
+  /** Unix time in seconds. */
+  time: number;
+  value: number;
+  labels: Labels;
+  seriesLabels: Labels;
+}
+
+interface ExemplarResponse {
+  data: { seriesLabels: Labels; exemplars: { labels: Labels; value: string; timestamp: number }[] }[];
+}
+
+/** Returns the exemplars of the series that a query selects. */
+export async function queryExemplars(expr: string, period: TimeRange, signal?: AbortSignal): Promise<Exemplar[]> {
+  const query = expandVariables(expr, period, stepOf(period, 240));
+  const parameters = { query, start: `${period.from / 1000}`, end: `${period.to / 1000}` };
+  const { data } = await getOrPost<ExemplarResponse>("/api/v1/query_exemplars", parameters, signal);
+  return data.flatMap(({ seriesLabels, exemplars }) =>
+    exemplars.map(({ labels, value, timestamp }) => ({ time: timestamp, value: Number(value), labels, seriesLabels })),
+  );
 }
 
 function parseResult({ data, warnings = [] }: QueryResponse, period: TimeRange, step: number): QueryResult {

@@ -1,7 +1,10 @@
 // Formatting and parsing of numbers, times and names.
 
+import { formatValue } from "./units";
+
+export { formatValue };
+
 const integerFormat = new Intl.NumberFormat("en");
-const rounded = new Intl.NumberFormat("en", { maximumSignificantDigits: 3 });
 const cents = new Intl.NumberFormat("en", { minimumFractionDigits: 2, maximumFractionDigits: 2 });
 const clock = new Intl.DateTimeFormat("en-GB", { hour: "2-digit", minute: "2-digit", timeZoneName: "short" });
 const exact = new Intl.DateTimeFormat("en-GB", {
@@ -49,48 +52,9 @@ export function percent(value: number | null | undefined, digits = 2): string {
   return `${Math.floor(value * 10 ** digits + 1e-6) / 10 ** digits} %`;
 }
 
-function scaled(value: number, step: number, names: string[]): string {
-  const power = Math.max(0, Math.min(names.length - 1, Math.floor(Math.log(Math.abs(value)) / Math.log(step))));
-  return `${rounded.format(value / step ** power)}${names[power]}`;
-}
-
-const BYTES = [" B", " KiB", " MiB", " GiB", " TiB", " PiB"];
-
-/** Formats a metric value. Units use Grafana's identifiers. */
-export function formatValue(value: number | null | undefined, unit = ""): string {
-  if (value === null || value === undefined || !Number.isFinite(value)) return "–";
-  switch (unit) {
-    case "percent":
-      return `${rounded.format(value)} %`;
-    case "percentunit":
-      return formatValue(value * 100, "percent");
-    case "bytes":
-    case "decbytes":
-      return scaled(value, 1024, BYTES);
-    case "Bps":
-    case "binBps":
-      return `${scaled(value, 1024, BYTES)}/s`;
-    case "ms":
-      return formatValue(value / 1000, "s");
-    case "s":
-      if (Math.abs(value) < 1) return `${rounded.format(value * 1000)} ms`;
-      return value < 600 ? `${rounded.format(value)} s` : formatDuration(value * 1000);
-    case "ops":
-    case "reqps":
-    case "iops":
-    case "pps":
-    case "eps":
-      return `${formatValue(value)}/s`;
-    case "bps":
-      return scaled(value, 1000, [" bit/s", " kbit/s", " Mbit/s", " Gbit/s", " Tbit/s"]);
-    case "hertz":
-      return scaled(value, 1000, [" Hz", " kHz", " MHz", " GHz"]);
-    case "celsius":
-      return `${rounded.format(value)} °C`;
-    default:
-      if (Number.isInteger(value) && Math.abs(value) < 100_000) return number(value);
-      return scaled(value, 1000, ["", " k", " M", " G", " T"]);
-  }
+/** Like `formatValue`, for a measurement in a table, where the digits of a tiny percentage are only noise. */
+export function formatReading(value: number | null | undefined, unit = ""): string {
+  return unit === "percent" && value && value > 0 && value < 0.01 ? "< 0.01 %" : formatValue(value, unit);
 }
 
 /** Infers the unit from the suffix of a metric name. */
@@ -105,5 +69,9 @@ export function typeName(type: string, amount = 1): string {
   const name = type === "GPU" ? type : type.replace("KUBERNETES_", "").replaceAll("_", " ").toLowerCase();
   return amount === 1 ? name : `${name}s`;
 }
+
+/** An agent has the name of its host, so a list with both would show one name twice. */
+export const distinctName = (id: string, name: string): string =>
+  id.startsWith("agent:") && name !== id ? `${name} (agent)` : name;
 
 export const capitalize = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1).toLowerCase();

@@ -4,6 +4,7 @@ import type { Timeline } from "../api/types";
 import { useQuery } from "../api/useQuery";
 import { now } from "../base/clock";
 import { capitalize, count, formatDuration, formatTimestamp } from "../base/format";
+import { readable } from "../base/sentences";
 import { encodeSegment } from "../base/url";
 import type { TimeSelection } from "./timeRange";
 
@@ -38,7 +39,7 @@ export function HealthTimeline({ timeline, period }: Pick<Timeline, "timeline"> 
           key={from}
           className={`fill ${health}`}
           style={{ right: `${100 - at(to)}%`, width: `${at(to) - at(from)}%` }}
-          title={`${capitalize(health)} for ${formatDuration(seconds * 1000)} from ${formatTimestamp(from)}\n${reason}`}
+          title={`${capitalize(health)} for ${formatDuration(seconds * 1000)} from ${formatTimestamp(from)}\n${readable(reason)}`}
         />
       ))}
     </div>

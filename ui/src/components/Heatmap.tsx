@@ -9,9 +9,10 @@ import { colourScheme } from "../base/theme";
 import { type BucketGrid, bucketGrid, formatBound, isHistogram, rowName, rowShares } from "./buckets";
 import { ChangeMarkers } from "./changes/ChangeMarkers";
 import { Hint, Warning } from "./layout";
-import { mountPlot, plotAxes, resolveColour, zoomToSelection } from "./plot";
+import { mountPlot, type PlotOptions, plotAxes, resolveColour, zoomToSelection } from "./plot";
 import { ResultChart, type Results } from "./Result";
 import { useTimeRange } from "./timeRange";
+import "../styles/charts.css";
 import "../styles/metrics.css";
 
 /** Keeps a few slow requests visible beside thousands of fast ones. */
@@ -64,7 +65,8 @@ function drawCells(
 
 function cursorOf(plot: Plot): Cursor | undefined {
   const { left = -1, top = -1 } = plot.cursor;
-  if (left < 0 || top < 0) return undefined;
+  // The height of another chart's cursor is no row of this one.
+  if (left < 0 || top < 0 || !plot.over.matches(":hover")) return undefined;
   return { time: plot.posToVal(left, "x"), row: Math.floor(plot.posToVal(top, "y")) };
 }
 
@@ -107,9 +109,8 @@ function Heatmap({
     const element = place.current;
     if (!element) return;
     const colours = { empty: resolveColour(element, "var(--subtle)"), full: resolveColour(element, "var(--link)") };
-    const options: Omit<Plot.Options, "width"> = {
-      height,
-      cursor: { points: { show: false }, drag: { setScale: false } },
+    const options: PlotOptions = {
+      cursor: { points: { show: false } },
       scales: { y: { range: (_, min, max) => [min, max] } },
       axes: plotAxes(element, {
         space: 20,
@@ -127,7 +128,7 @@ function Heatmap({
     plot.current = instance;
     setArea(instance.over);
     return () => instance.destroy();
-  }, [height, unit, scheme]);
+  }, [unit, scheme]);
   useEffect(() => plot.current?.setData(corners), [corners]);
 
   const summary = useMemo(() => summarize(grid, unit), [grid, unit]);
@@ -135,7 +136,7 @@ function Heatmap({
   const count = cursor && column?.counts[cursor.row];
   return (
     <figure className="chart">
-      <div ref={place} role="img" aria-label={`Heatmap of ${title}`} style={{ height }} />
+      <div ref={place} className="plot" role="img" aria-label={`Heatmap of ${title}`} style={{ height }} />
       {column && <span className="cursor-time muted">{formatTimestamp(column.time * 1000)}</span>}
       <figcaption>
         <span>

@@ -5,6 +5,7 @@ import { usePermissions } from "../api/session";
 import type { MaintenanceWindow } from "../api/types";
 import { now } from "../base/clock";
 import { count, formatTimestamp } from "../base/format";
+import { isGeneratedName } from "../base/sentences";
 import { buildUrl } from "../base/url";
 import { ShowMore } from "./analysis/parts";
 import { Age, ResourceLink } from "./health";
@@ -32,8 +33,11 @@ function skip(window: MaintenanceWindow): void {
   });
 }
 
-const describe = ({ name, reason, schedule, time_zone }: MaintenanceWindow) =>
-  (reason || name) + (schedule ? ` · ${describeSchedule(schedule)} (${time_zone})` : "");
+function describe({ name, reason, schedule, time_zone }: MaintenanceWindow): string {
+  const title = reason || (isGeneratedName(name) ? "" : name);
+  return [title, schedule && `${describeSchedule(schedule)} (${time_zone})`].filter(Boolean).join(" · ");
+}
+
 const hasBegun = (window: MaintenanceWindow) => Date.parse(window.starts_at) <= now();
 
 const hasEnded = (window: MaintenanceWindow) => Date.parse(window.ends_at) <= now();

@@ -4,19 +4,23 @@ import { useMemo } from "react";
 import { legendNames, MAX_SERIES, type QueryResult } from "../api/promql";
 import { formatValue } from "../base/format";
 import { Chart, type Limits } from "./Chart";
+import type { Exemplars } from "./chart/ExemplarMarkers";
+import type { LegendOptions } from "./chart/Legend";
+import { type Appearance, applyStyle } from "./chart/style";
 import { ResourceLink } from "./health";
 import { Hint, Table, Warning } from "./layout";
+import { GAP_STEPS } from "./lines";
 import { forecastLine, type Overlay } from "./overlay";
 import { useResourceNames } from "./ResourceName";
 import { useTimeRange } from "./timeRange";
 
-/** Query results, each with its legend template. */
-export type Results = (QueryResult & { legend?: string })[];
+/** Query results, each with the id and the legend template of its query. */
+export type Results = (QueryResult & { id?: string; legend?: string })[];
 
 function namedSeries(results: Results, nameOf?: (id: string) => string) {
-  return results.flatMap(({ series, legend, step }) => {
+  return results.flatMap(({ series, id, legend, step }) => {
     const all = legendNames(series, legend, nameOf);
-    return series.map((one, index) => ({ ...one, name: all[index] ?? "", maxGap: 1.5 * step }));
+    return series.map((one, index) => ({ ...one, name: all[index] ?? "", query: id, maxGap: GAP_STEPS * step }));
   });
 }
 
@@ -28,6 +32,15 @@ export function useNamedSeries(results: Results) {
   );
   const nameOf = useResourceNames(ids);
   return useMemo(() => namedSeries(results, nameOf), [results, nameOf]);
+}
+
+/** Returns the series that are not hidden, with their names and styles. */
+export function useStyledSeries(results: Results, appearance?: Appearance) {
+  const series = useNamedSeries(results);
+  return useMemo(
+    () => series.map((one) => ({ ...one, ...applyStyle(one, appearance ?? {}) })).filter(({ style }) => !style.hidden),
+    [series, appearance],
+  );
 }
 
 /** The node's warnings about samples that it cannot read. */
@@ -65,16 +78,20 @@ interface ChartProps {
   height?: number;
   limits?: Limits;
   overlay?: Overlay;
+  appearance?: Appearance;
+  legend?: LegendOptions;
+  exemplars?: Exemplars;
   /** Dragging changes the page's time range. Turn it off for a chart with a period of its own. */
   canZoom?: boolean;
 }
 
-export function ResultChart({ results, canZoom = true, ...chart }: ChartProps) {
+export function ResultChart({ results, appearance, canZoom = true, ...chart }: ChartProps) {
   const { overlay } = chart;
   const time = useTimeRange();
-  const series = useNamedSeries(results);
+  const series = useStyledSeries(results, appearance);
   const lines = useMemo(() => [...series, ...forecastLine(overlay)], [series, overlay]);
-  if (!results[0] || lines.length === 0) return <p className="muted empty">{emptyText(results)}</p>;
+  if (!results[0] || lines.length === 0)
+    return <p className="muted empty">{emptyText(results, appearance?.style?.no_value)}</p>;
   if (series.some(({ histograms }) => histograms) && series.every(({ points }) => points.length === 0)) {
     return <p className="muted empty">This is a native histogram. Show it as a heatmap, or use histogram_quantile.</p>;
   }

@@ -5,10 +5,10 @@ import { Link } from "wouter";
 import { machineKey } from "../api/machines";
 import { type Counts, HEALTH_STATUSES, type Health, type Machine, type ResourceHealth, total } from "../api/types";
 import { clockTick, now } from "../base/clock";
-import { capitalize, formatDuration, formatTimestamp, number } from "../base/format";
+import { capitalize, distinctName, formatDuration, formatTimestamp, number } from "../base/format";
 import { useStore } from "../base/store";
 import { machinePage, resourcePage } from "../base/url";
-import { ResourceName, useResourceNames } from "./ResourceName";
+import { useResourceNames } from "./ResourceName";
 
 export function HealthIcon({ health }: { health: Health }) {
   return (
@@ -27,11 +27,12 @@ export function HealthLabel({ health, text }: { health: Health; text?: string })
 }
 
 export function ResourceLink({ id, name, health }: { id: string; name?: string; health?: Health }) {
+  const nameOf = useResourceNames(name === undefined ? [id] : []);
   return (
     <span className="with-icon">
       {health && <HealthIcon health={health} />}
       <Link href={resourcePage(id)} title={id}>
-        {name ?? <ResourceName id={id} />}
+        {distinctName(id, name ?? nameOf(id))}
       </Link>
     </span>
   );

@@ -2,6 +2,7 @@ import { X } from "lucide-react";
 import { createContext, type ReactNode, useEffect, useId, useRef } from "react";
 import type { QueryState } from "../api/useQuery";
 import { Store } from "../base/store";
+import { textsWithCode } from "./withCode";
 
 /** The page's part of the tab title, shown after the overall status. */
 export const pageTitle = new Store("");
@@ -39,12 +40,12 @@ export function Card({ title, tools, children }: { title: string; tools?: ReactN
 export function Warning({ children }: { children: ReactNode }) {
   return (
     <p className="inline-warning" role="status">
-      {children}
+      {textsWithCode(children)}
     </p>
   );
 }
 
-export const Hint = ({ children }: { children: ReactNode }) => <p className="muted">{children}</p>;
+export const Hint = ({ children }: { children: ReactNode }) => <p className="muted">{textsWithCode(children)}</p>;
 
 /** Takes the place of an empty list: says what belongs there, and offers the next step. */
 export function Empty({ title, action, children }: { title: string; action?: ReactNode; children?: ReactNode }) {

@@ -1,3 +1,8 @@
+import type { Style } from "./chart/style";
+
+/** The samples of a query are not connected if they are more than this many steps apart. */
+export const GAP_STEPS = 1.5;
+
 export interface Line {
   name: string;
   labels?: Record<string, string>;
@@ -5,6 +10,7 @@ export interface Line {
   points: [number, number][];
   /** Points more than this many seconds apart are not connected, because data is missing between them. */
   maxGap: number;
+  style?: Style;
 }
 
 /** Merges lines onto one time axis. A gap is null; a timestamp that only other lines have is undefined. */

@@ -25,8 +25,8 @@ export function resolveColour(element: HTMLElement, css: string): string {
   return getComputedStyle(element).color;
 }
 
-/** Returns the time axis, and a vertical axis with the given ticks. */
-export function plotAxes(element: HTMLElement, vertical: Plot.Axis): Plot.Axis[] {
+/** Returns the time axis, and vertical axes with the given ticks. */
+export function plotAxes(element: HTMLElement, ...vertical: Plot.Axis[]): Plot.Axis[] {
   const style: Plot.Axis = {
     stroke: resolveColour(element, "var(--muted)"),
     grid: { stroke: resolveColour(element, "var(--line)"), width: 1 },
@@ -34,7 +34,7 @@ export function plotAxes(element: HTMLElement, vertical: Plot.Axis): Plot.Axis[]
   };
   return [
     { ...style, size: 26, space: (plot) => (plot.width < 400 ? 50 : 70), values: times },
-    { ...style, size: 72, ...vertical },
+    ...vertical.map((axis) => ({ ...style, size: 72, ...axis })),
   ];
 }
 
@@ -47,17 +47,36 @@ export function zoomToSelection(plot: Plot, zoom?: (period: TimeRange) => void):
   plot.setSelect({ left: 0, top: 0, width: 0, height: 0 }, false);
 }
 
-/** Creates a plot that follows the width of its element until it is destroyed. */
-export function mountPlot(element: HTMLElement, options: Omit<Plot.Options, "width">, data: Plot.AlignedData): Plot {
-  const resized = new ResizeObserver(() => plot.setSize({ width: element.clientWidth, height: options.height }));
-  const shared: Omit<Plot.Options, "height" | "series"> = {
-    width: element.clientWidth,
+/** Shares the cursor's time with the other charts on the screen. Only the chart that is dragged across zooms. */
+function sharedCursor(element: HTMLElement): Plot.Cursor {
+  const isOnScreen = () => {
+    const { top, bottom } = element.getBoundingClientRect();
+    return bottom > 0 && top < innerHeight;
+  };
+  return {
+    drag: { setScale: false },
+    // Another chart's time may lie outside of this one.
+    move: (plot, left, top) => (left > plot.bbox.width / devicePixelRatio + 1 ? [-10, -10] : [left, top]),
+    sync: {
+      key: "page",
+      filters: { pub: (type) => type === "mousemove", sub: (_type, _source, left) => left < 0 || isOnScreen() },
+    },
+  };
+}
+
+export type PlotOptions = Omit<Plot.Options, "width" | "height">;
+
+/** Creates a plot that follows the size of its element until it is destroyed. */
+export function mountPlot(element: HTMLElement, options: PlotOptions, data: Plot.AlignedData): Plot {
+  const size = () => ({ width: element.clientWidth, height: element.clientHeight });
+  const resized = new ResizeObserver(() => plot.setSize(size()));
+  const shared: Omit<PlotOptions, "series"> = {
     padding: [8, 0, 0, 0],
     legend: { show: false },
-    cursor: { y: false, drag: { setScale: false } },
     plugins: [{ hooks: { destroy: () => resized.disconnect() } }],
   };
-  const plot: Plot = new Plot({ ...shared, ...options }, data, element);
+  const cursor = { ...sharedCursor(element), ...options.cursor };
+  const plot: Plot = new Plot({ ...shared, ...size(), ...options, cursor }, data, element);
   resized.observe(element);
   return plot;
 }

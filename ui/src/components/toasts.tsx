@@ -4,6 +4,7 @@ import { type FormEvent, type ReactNode, useContext, useState } from "react";
 import { errorMessage } from "../api/client";
 import { Store, useStore } from "../base/store";
 import { CloseDialog, Warning } from "./layout";
+import { withCode } from "./withCode";
 
 interface Toast {
   text: string;
@@ -41,7 +42,7 @@ export function Toasts() {
     <div role="status" className="toasts">
       {shown && (
         <p className={shown.isError ? "failed" : undefined}>
-          <span>{shown.text}</span>
+          <span>{withCode(shown.text)}</span>
           {shown.undo && (
             <button type="button" onClick={undoLast}>
               Undo

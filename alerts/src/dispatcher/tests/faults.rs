@@ -6,7 +6,7 @@ use model::{
 };
 
 use super::*;
-use crate::{Level, Outage, resource_subject};
+use crate::{AlertSource, Level, Outage, resource_subject};
 
 const PAGE_IS_OVER: &str = "team -db1 still has a WARNING, but its CRITICAL fault recovered";
 
@@ -99,6 +99,22 @@ fn new_faults_page_once_under_a_new_key_and_every_key_is_resolved() {
     let mut keys = [first, second].concat();
     keys.sort();
     assert_eq!(harness.messages(), (vec!["team -db1 is back up".to_owned(); 2], keys));
+}
+
+#[test]
+fn a_page_counts_for_the_faults_that_it_is_about() {
+    let mut harness = harness();
+    harness.raise_faults(&[("raid", Critical)], &[]);
+    harness.messages();
+    harness.raise_faults(&[("raid", Critical), ("disk", Warning)], &[]);
+    harness.messages();
+    harness.fail_over();
+    let paged_once = |code: &str| {
+        let resource = "db1".to_owned();
+        (AlertSource::Fault { resource, code: code.to_owned(), subject: None }, 1)
+    };
+    let sources = &harness.dispatcher.incidents()[&1].sources;
+    assert_eq!(*sources, [paged_once("raid"), paged_once("disk")]);
 }
 
 #[test]

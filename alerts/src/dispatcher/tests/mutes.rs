@@ -243,7 +243,7 @@ fn an_explanation_has_the_end_of_a_window_and_its_name_only_for_its_owners() {
     let muted = for_admin.muted.unwrap();
     assert_eq!((muted.kind, muted.until), (MuteKind::Maintenance, Some(end)));
     let expected = "not notified: the resource is in maintenance; the window merger lasts until";
-    assert_eq!(for_admin.reasons[0], format!("{expected} {end}"));
+    assert_eq!(for_admin.reasons[0], format!("{expected} {}", end.readable()));
     assert!(!format!("{:?}", estate.explain("host", &shop())).contains("merger"));
 
     estate.add_window("paused:host:web1", json!({"resource_ids": ["host:web1"]}), Scope::ALL);

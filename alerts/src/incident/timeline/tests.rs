@@ -46,18 +46,32 @@ fn a_delivery_error_is_shown_only_to_the_owner_of_the_receiver_whatever_its_name
     };
     let incident = incident_with([
         failed("front desk/slack[0]", team("shop")),
-        failed("night ops/slack[0]", Scope::ALL),
+        failed("night/ops/slack[1]", Scope::ALL),
         failed("bank: on call/slack[0]", team("bank")),
     ]);
-    assert_eq!(texts(&incident)[2], "not sent to bank: on call/slack[0]: HTTP 500");
+    assert_eq!(texts(&incident)[2], "not sent to bank: on call via slack: HTTP 500");
     assert_eq!(
         texts(&read_by_shop(&incident)),
         [
-            "not sent to front desk/slack[0]: HTTP 500",
-            "not sent to night ops/slack[0]",
+            "not sent to front desk via slack: HTTP 500",
+            "not sent to night/ops via slack 2",
             "not sent to a receiver of another team",
         ]
     );
+}
+
+#[test]
+fn an_unreachable_user_and_a_removal_are_not_shown_as_a_page_and_a_recovery() {
+    let to = NamedReceiver::new("user:bob", &Scope::ALL);
+    let after = Millis::from_secs(300);
+    let skipped = TimelineEvent::Escalated { to: to.clone(), after, is_unreachable: true };
+    assert_eq!(
+        skipped.render(Reader::UNRESTRICTED),
+        "not escalated to user:bob after 5m: the user cannot be paged"
+    );
+    let receiver = "user:bob".to_owned();
+    let removed = TimelineEvent::Sent { to, receiver, is_firing: false, is_removed: true };
+    assert_eq!(removed.render(Reader::UNRESTRICTED), "sent to user:bob: removed");
 }
 
 #[test]
@@ -66,6 +80,7 @@ fn a_deleted_receiver_of_another_team_is_not_listed_as_notified() {
         to: NamedReceiver::new("tellers/email[0]", &team("bank")),
         receiver: "tellers".to_owned(),
         is_firing: true,
+        is_removed: false,
     }]);
     incident.notified = ["tellers".to_owned(), "ops".to_owned()].into();
     assert_eq!(Vec::from_iter(read_by_shop(&incident).notified), ["ops"]);

@@ -1,6 +1,6 @@
-//! A node that is yet to restart for `auth enable`.
+//! A node that is yet to restart for `auth enable`, and one that cannot follow `auth disable`.
 
-use bellwether_api::Hooks;
+use bellwether_api::{Access, Hooks};
 use store::auth_switch::{self, AuthSwitch};
 
 use super::SecuredNode;
@@ -20,4 +20,13 @@ async fn an_open_node_serves_only_public_calls_and_its_socket_once_sign_in_is_on
 
     assert_eq!(node.send_local(request("DELETE", "/api/v1/auth", &[])).await.status(), 204);
     assert_eq!(app.get(RESOURCES).await.status, 200);
+}
+
+#[tokio::test]
+async fn an_exposed_node_rejects_turning_sign_in_off() {
+    let node = SecuredNode::with(Access { is_exposed: true, ..Access::default() }).await;
+    let shards = &node.both.rest.shards;
+    auth_switch::set(shards, AuthSwitch::On).await.unwrap();
+    assert_eq!(node.send_local(request("DELETE", "/api/v1/auth", &[])).await.status(), 409);
+    assert_eq!(auth_switch::get(shards), AuthSwitch::On);
 }

@@ -79,6 +79,10 @@ pub(super) async fn number(
     client: &Client,
 ) -> Result<String, CliError> {
     if let Ok(number) = name.parse::<u64>() {
+        if number == 0 || i64::try_from(number).is_err() {
+            let detail = format!("there is no incident {number}; see `bellwether incident list`");
+            return Err(CliError::Failed(detail));
+        }
         return Ok(number.to_string());
     }
     let mut found: Vec<IncidentView> = decode(&latest(true, MAX_INCIDENTS, client).await?)?;

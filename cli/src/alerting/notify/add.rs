@@ -154,8 +154,11 @@ fn integration(args: &AddArgs) -> Result<(&'static str, Value), String> {
     }
     for pair in &args.set {
         let (key, text) = pair.split_once('=').ok_or("--set expects KEY=VALUE")?;
+        if key == "contacts" {
+            return Err(format!("cannot set {key:?}; use --contacts {text}"));
+        }
         let field = form.fields.iter().find(|field| field.path == key).ok_or_else(|| {
-            format!("cannot set {key:?}; `bellwether explain {kind}` lists the keys, of which files are not allowed")
+            format!("cannot set {key:?}; `bellwether explain {kind}` lists the keys, and those that name a file work only in a configuration file")
         })?;
         *key.split('.').fold(&mut settings, |parent, part| &mut parent[part]) = match field.input {
             "json" => serde_json::from_str(text).map_err(|_| format!("{key} expects JSON"))?,
@@ -186,6 +189,8 @@ mod tests {
                 expected
             );
         }
+        let misplaced = AddArgs { set: vec!["contacts=only".to_owned()], ..AddArgs::default() };
+        assert!(integration(&misplaced).unwrap_err().ends_with("use --contacts only"));
         for (domain, kind) in SERVICES {
             assert_eq!(of(&format!("{domain}/a")).unwrap().0, kind);
         }

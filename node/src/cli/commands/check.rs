@@ -127,7 +127,9 @@ fn check(file: &Path, syntax_only: bool, output: &Output) -> Result<Verdict, Cli
                 return Err(CliError::Failed(reason));
             }
             if let Err(exposed) = config.listen.check_exposure(config.auth.is_some(), false) {
-                let detail = format!("`bellwether run` will exit: {exposed}");
+                let has_tls = config.listen.tls.is_some();
+                let unless = if has_tls { ", unless `auth enable` is in effect" } else { "" };
+                let detail = format!("`bellwether run` will exit{unless}: {exposed}");
                 config.warnings.push(ConfigProblem::of_file(file.display().to_string(), detail));
             }
             let mut value = summary(&config);

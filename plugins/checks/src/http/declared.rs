@@ -213,6 +213,7 @@ resources:
     check:
       http: { follow_redirects: 3, body_contains: Add to cart }
 ";
+    const HAS_DETAILS: bool = true;
     const KEYS: &'static [Key] = keys::KEYS;
     const METRICS: Option<&'static [Metric]> = Some(&[
         timings::DURATION,

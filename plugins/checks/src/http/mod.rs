@@ -11,6 +11,7 @@ mod credentials;
 mod declared;
 mod decompress;
 pub(crate) mod download;
+mod error_page;
 mod exchange;
 pub(super) mod fuzzing;
 pub mod grpc;
@@ -44,7 +45,8 @@ use client::{
 use futures_util::future::BoxFuture;
 use hyper::{HeaderMap, Method, Request, body::Bytes};
 use kit::{CheckContext, CheckKind, Probe, ProbeResult, Prober, Shared};
-use model::{Metrics, Outcome, spec::Origin};
+use model::{Metrics, Outcome, details::Details, spec::Origin};
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use self::{
@@ -102,6 +104,8 @@ struct HttpProbe {
     /// The HTTP version of a protocol that works over only one.
     required_version: Option<Version>,
     findings: Option<Box<TlsFindings>>,
+    /// See [`Measurements::error_page`].
+    last_error_page: Mutex<Option<Arc<Details>>>,
 }
 
 /// The first request of a run, with its secrets authorized and read.
@@ -121,6 +125,8 @@ struct Measurements {
     recorded: Recorded,
     /// The earliest certificate expiry across all redirects.
     expiry: Option<Expiry>,
+    /// The start of the body that came with an unexpected error status.
+    error_page: Option<Arc<Details>>,
 }
 
 impl HttpProbe {
@@ -140,6 +146,7 @@ impl HttpProbe {
             http2: AtomicBool::new(false),
             required_version: None,
             findings: None,
+            last_error_page: Mutex::default(),
         })
     }
 
@@ -318,7 +325,10 @@ impl HttpProbe {
         budget: Budget,
         measurements: &mut Measurements,
     ) -> Result<(), ProbeError> {
-        self.check_status(hop, response)?;
+        if let Err(error) = self.check_status(hop, response) {
+            measurements.error_page = error_page::read(response, budget).await.map(Arc::new);
+            return Err(error);
+        }
         let assertions = &self.plan.assertions;
         let needs_body = assertions.iter().any(Assertion::is_on_body);
         let content = if needs_body {
@@ -367,8 +377,13 @@ impl Probe for HttpProbe {
             let budget = Budget::until(deadline);
             let mut measurements = Measurements::default();
             let result = self.execute(budget, &mut measurements).await;
+            *self.last_error_page.lock() = measurements.error_page.take();
             self.conclude(result, &measurements, budget)
         })
+    }
+
+    fn details(&self) -> Option<Arc<Details>> {
+        self.last_error_page.lock().clone()
     }
 }
 

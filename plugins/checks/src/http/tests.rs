@@ -80,6 +80,22 @@ async fn request_has_a_user_agent_and_requests_identity_encoding() {
 }
 
 #[tokio::test]
+async fn only_the_details_have_the_body_of_an_error_and_not_the_credentials_in_it() {
+    for (status, expected) in
+        [("503 Service Unavailable", Some("no pool for ***")), ("200 OK", None)]
+    {
+        let address = serve_response(with_body(status, "", "no pool for open-sesame!")).await;
+        let keys = json!({"status": [204], "headers": {"X-Api-Key": "open-sesame!"}});
+        let probe = probes().build(&spec(&check(address, keys)), Origin::Config);
+        let result = probe.run(tokio::time::Instant::now() + crate::testing::TEST_TIMEOUT).await;
+        assert!(!reason(result).contains("pool"));
+        let details = probe.details();
+        let body = details.as_ref().and_then(|details| details.tables[0].rows[0][1].as_str());
+        assert_eq!(body, expected, "{status}");
+    }
+}
+
+#[tokio::test]
 async fn a_status_outside_the_ranges_fails() {
     let address = serve_response(with_body("503 Service Unavailable", "", "")).await;
     let result = run_check(check(address, json!({}))).await;

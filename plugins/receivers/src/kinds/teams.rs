@@ -51,6 +51,7 @@ async fn send(rendered_message: &RenderedMessage) -> SendResult {
         }
     };
     let colour = match rendered_message.is_firing() {
+        true if matches!(rendered_message.severity(), "warning" | "info") => "Warning",
         true => "Attention",
         false if rendered_message.is_removal() => "Default",
         false => "Good",

@@ -92,6 +92,16 @@ async fn requests_have_the_path_credentials_and_idempotency_key_of_their_service
 }
 
 #[tokio::test]
+async fn a_message_without_a_separate_title_has_the_summary_once() {
+    for (kind, key) in [("googlechat", "text"), ("matrix", "body")] {
+        let body = sent(kind, json!({}), "no space").await.body;
+        let text = body[key].as_str().unwrap();
+        assert!(text.starts_with("[FIRING:1] no space\n  "), "{text}");
+        assert_eq!(text.matches("no space").count(), 1, "{text}");
+    }
+}
+
+#[tokio::test]
 async fn long_texts_fit_the_limit_and_keep_the_acknowledge_link() {
     for (kind, key, pointer, max) in TEXTS {
         let body = sent(kind, json!({key: BLANK_TEMPLATE}), &"é*<".repeat(5_000)).await.body;

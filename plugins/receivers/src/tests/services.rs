@@ -114,6 +114,20 @@ async fn a_blank_text_is_replaced_by_the_default() {
 }
 
 #[tokio::test]
+async fn slack_shows_a_summary_once_in_the_colour_of_its_severity() {
+    for (severity, config, colour, in_text) in [
+        ("critical", json!({}), "danger", false),
+        ("warning", json!({}), "warning", false),
+        ("warning", json!({"title": "{{ .Status }}"}), "warning", true),
+    ] {
+        let body = first_body("slack", config, firing(severity)).await;
+        let text = body["attachments"][0]["text"].as_str().unwrap();
+        assert_eq!(body["attachments"][0]["color"], colour);
+        assert!(text.contains("Since: ") && text.contains("disk is") == in_text, "{text}");
+    }
+}
+
+#[tokio::test]
 async fn pagerduty_gets_alertmanagers_details_within_its_size_limit() {
     let alerts = || vec![alert("critical", true), alert("warning", true), alert("info", false)];
     let body = first_body("pagerduty", json!({"details": {"resolved": "mine"}}), alerts()).await;

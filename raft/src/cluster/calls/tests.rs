@@ -87,7 +87,12 @@ fn version_0_4_0_gets_a_failure_as_text() {
 
 fn rejected(detail: &str) -> PeerCallError {
     let rejection = PeerError::Rejected { node: NODES[1], detail: detail.to_owned() };
-    outcome(NODES[1], "newer", Err(rejection)).unwrap_err()
+    outcome(NODES[1], "newer", Err(rejection), |_| "eu-1".to_owned()).unwrap_err()
+}
+
+#[test]
+fn an_error_has_the_name_of_the_node() {
+    assert_eq!(rejected("busy").to_string(), "node eu-1 rejected the request: busy");
 }
 
 #[test]

@@ -54,7 +54,7 @@ impl Arbiter<'_> {
     /// Explains to operators what a node is waiting for.
     pub(super) fn reason(&self, lock: &RestartLock, node: NodeId) -> String {
         if let Some(held) = lock.held.filter(|held| held.run.node != node) {
-            let (name, at) = (self.name(held.run.node), held.at);
+            let (name, at) = (self.name(held.run.node), held.at.readable());
             let state = match self.survey.reports.get(&held.run.node) {
                 None => "is down",
                 Some(_) if self.is_same_run(&held) => "has not stopped yet",

@@ -49,6 +49,27 @@ impl Groups {
         self.group(shard).replica.state.read().resources.values().cloned().collect()
     }
 
+    /// Returns the resources of a shard whose ids equal `id` if letter case is ignored.
+    pub(crate) fn local_ignoring_case(&self, shard: ShardId, id: &str) -> Vec<Arc<Resource>> {
+        let state = self.group(shard).replica.state.read();
+        let is_in_use = |prefix: &String| {
+            let from = (Bound::Included(prefix.as_str()), Bound::Unbounded);
+            let next = state.resources.range::<str, _>(from).next();
+            next.is_some_and(|(id, _)| id.as_str().starts_with(prefix.as_str()))
+        };
+        // Following only the spellings that exist avoids a scan of the shard for each new resource.
+        let mut prefixes = vec![String::new()];
+        for character in id.chars() {
+            let mut cases = vec![character.to_ascii_lowercase(), character.to_ascii_uppercase()];
+            cases.dedup();
+            let longer = prefixes
+                .iter()
+                .flat_map(|prefix| cases.iter().map(move |case| format!("{prefix}{case}")));
+            prefixes = longer.filter(is_in_use).collect();
+        }
+        prefixes.iter().filter_map(|id| state.resources.get(id.as_str()).cloned()).collect()
+    }
+
     /// Like `resources`, with the disk-full status overlaid as in lists.
     pub(crate) fn local_resources_with_overlay(&self, shard: ShardId) -> Vec<Arc<Resource>> {
         let all = self.resources(shard);

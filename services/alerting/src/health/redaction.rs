@@ -21,6 +21,20 @@ impl Pager {
         redact(&mut alert, scope, &|id| self.0.shards.local_resource(id));
         alert
     }
+
+    /// Returns an alert as a receiver gets it that is limited to all of these scopes.
+    #[must_use]
+    pub fn as_sent(&self, alert: &Alert, scopes: &[&Scope]) -> Alert {
+        let lookup = |id: &ResourceId| self.0.shards.local_resource(id);
+        let mut alert = alert.clone();
+        let Some((last, others)) = scopes.split_last() else { return alert };
+        // Names come last, because redaction finds resources by their ids.
+        for scope in others.iter().filter(|scope| *scope != last) {
+            redact(&mut alert, scope, &lookup);
+        }
+        prepare_for_receiver(&mut alert, last, &lookup);
+        alert
+    }
 }
 
 /// Redacts an alert for a receiver with this scope, and names the resources that remain.

@@ -2,6 +2,7 @@
 
 mod blindness;
 mod coincidences;
+mod contacts;
 mod default_routes;
 mod endings;
 mod examples;
@@ -12,7 +13,6 @@ mod machines;
 mod owners;
 mod paired_checks;
 mod parent_checks;
-mod people;
 mod restored;
 mod scopes;
 mod teams;

@@ -7,7 +7,7 @@ use alerts::{
     human_duration, labels,
 };
 use model::{
-    HealthStatus, Resource, ResourceSpec, WallTime,
+    HealthStatus, Resource, ResourceSpec, ResourceType, Severity, WallTime,
     facts::SubjectRole,
     fault::{Ending, OpenFault},
     machine::view_title,
@@ -164,7 +164,7 @@ pub(super) fn faults(
 /// Returns the annotations of an alert that ends, and true unless a measurement has ended it. `row` is `None` if the
 /// resource was removed.
 pub(super) fn ending(alert: &Alert, row: Option<&Resource>, now: WallTime) -> (Labels, bool) {
-    let mut annotations = resolved_annotations(alert, row.is_none(), now);
+    let mut annotations = resolved_annotations(alert, row, row.is_none(), now);
     let Some(row) = row else { return (annotations, true) };
     let (began, _) = alert.times();
     let title = title_in(alert, &display::name(row));
@@ -195,12 +195,17 @@ pub(super) fn ending(alert: &Alert, row: Option<&Resource>, now: WallTime) -> (L
 }
 
 /// Returns the annotations of an alert whose resource has recovered or was removed.
-pub(super) fn resolved_annotations(alert: &Alert, is_removed: bool, now: WallTime) -> Labels {
+pub(super) fn resolved_annotations(
+    alert: &Alert,
+    row: Option<&Resource>,
+    is_removed: bool,
+    now: WallTime,
+) -> Labels {
     let what = match alert.label("health_status") {
         _ if is_removed => "was removed from monitoring, still failing",
         "UNKNOWN" if alert.is_outage() => "is reporting again",
         "UNKNOWN" => "is checked again and healthy",
-        _ if alert.level == Level::CRITICAL => "is back up",
+        _ if row.is_some_and(|row| was_down(alert, row)) => "is back up",
         _ => "is healthy again",
     };
     let lasted = human_duration(now.since(alert.times().0));
@@ -210,6 +215,23 @@ pub(super) fn resolved_annotations(alert: &Alert, is_removed: bool, now: WallTim
     let mut all = alert.annotations.clone();
     all.insert("summary".to_owned(), format!("{} {what} after {lasted}", title_in(alert, name)));
     all
+}
+
+/// Returns false for a job or another push check, for a volume, and if only a part of the resource or one of its limits was CRITICAL.
+fn was_down(alert: &Alert, row: &Resource) -> bool {
+    let is_pushed = row.spec.check.ttl().is_some();
+    let is_volume = row.spec.resource_type == ResourceType::StorageVolume;
+    if alert.level != Level::CRITICAL || is_pushed || is_volume {
+        return false;
+    }
+    let (began, _) = alert.times();
+    let ended = row.ended_faults().iter().filter(|ended| ended.at >= began);
+    let faults: Vec<&OpenFault> = ended.map(|ended| &ended.fault).collect();
+    let is_outage = |fault: &&OpenFault| {
+        fault.severity == Severity::Critical && fault.subject.is_none() && fault.limit.is_none()
+    };
+    // Older rules do not record faults.
+    faults.is_empty() || faults.iter().any(is_outage)
 }
 
 /// Returns a resource's name with the machine that its alert has named.

@@ -251,7 +251,10 @@ impl Unconfirmed {
             || is_removed
             || row.as_ref().is_some_and(|row| self.is_over(alert, row, situation))
         {
-            (text::resolved_annotations(alert, is_removed, situation.now.wall), is_removed)
+            (
+                text::resolved_annotations(alert, row.as_deref(), is_removed, situation.now.wall),
+                is_removed,
+            )
         } else if (situation.coverage)(resource.as_ref()) == Coverage::Cluster {
             if is_sent && self.awaits_cluster(alert, row.as_deref(), situation) {
                 // Muted, because it cannot be acknowledged, and so must neither repeat nor escalate.
@@ -320,6 +323,7 @@ impl Situation<'_> {
         if let Some(summary) = desired.annotations.get_mut("summary")
             && let Some(since) = self.since.filter(|_| self.obstacle == Obstacle::NoQuorum)
         {
+            let since = since.readable();
             *summary = format!("{summary} (cut off since {since}; it knows of no newer mute)");
         }
         self.mark_summary(&mut desired.annotations);

@@ -52,7 +52,22 @@ enum Content {
 /// A message with this node's address and credentials of the receiver.
 pub(super) enum Prepared {
     Notification(Box<RenderedMessage>),
-    Request(Box<RequestBuilder>),
+    Request(Box<RequestBuilder>, Credentials),
+}
+
+/// The settings that a request's credentials came from.
+pub(super) enum Credentials {
+    External(Box<Http>),
+    Discovered(Arc<Alertmanagers>),
+}
+
+impl Credentials {
+    fn expire_token(&self) {
+        match self {
+            Self::External(http) => http.expire_token(),
+            Self::Discovered(group) => group.expire_token(),
+        }
+    }
 }
 
 impl Message {
@@ -102,7 +117,7 @@ impl Message {
     ) -> Result<Prepared, String> {
         let now = shared.shards.now();
         let Self { destination, content, .. } = self;
-        let request = match content {
+        let (request, credentials) = match content {
             Content::Notification(notification) => {
                 let span = Span::current();
                 let rendering = spawn_blocking(move || {
@@ -112,7 +127,8 @@ impl Message {
             }
             Content::External(body) => {
                 let (http, request) = block_in_place(|| external_request(&settings, &destination))?;
-                http.with_token(request).await?.json(&body)
+                let request = http.with_token(request).await?.json(&body);
+                (request, Credentials::External(Box::new(http.clone())))
             }
             Content::Discovered { group, body, url } => {
                 let mut groups = settings.discovered_alertmanagers.iter();
@@ -123,10 +139,10 @@ impl Message {
                         .await
                         .ok_or(NOT_CONFIGURED)?,
                 };
-                group.request(url).await?.json(&body)
+                (group.request(url).await?.json(&body), Credentials::Discovered(Arc::clone(group)))
             }
         };
-        Ok(Prepared::Request(Box::new(request)))
+        Ok(Prepared::Request(Box::new(request), credentials))
     }
 }
 
@@ -138,9 +154,15 @@ impl Prepared {
                 let sending = async move { Box::pin(message.send(deadline)).await };
                 tokio::spawn(Delivery::of(sending).in_current_span())
             }
-            Self::Request(request) => {
-                let sending =
-                    async move { Delivery::without_response(post(*request, deadline).await) };
+            Self::Request(request, credentials) => {
+                let sending = async move {
+                    let outcome = post(*request, deadline).await;
+                    // A cached token may have been revoked.
+                    if matches!(outcome, Outcome::Refused(_)) {
+                        credentials.expire_token();
+                    }
+                    Delivery::without_response(outcome)
+                };
                 tokio::spawn(Delivery::of(sending).in_current_span())
             }
         };

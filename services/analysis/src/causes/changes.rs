@@ -200,6 +200,26 @@ impl<'a> Changes<'a> {
         }
     }
 
+    /// Removes what cannot have caused an incident. `failed` are the ids of the resources whose outage it is.
+    pub(super) fn retain_candidates(&mut self, failed: &[&str]) {
+        let is_placed = !self.related.is_empty();
+        self.all.retain(|change| match change.kind {
+            // The dependency on what was deployed may be undeclared.
+            ChangeKind::Stored | ChangeKind::Rollout => true,
+            ChangeKind::Health
+                if change.resource_id.as_deref().is_some_and(|id| failed.contains(&id)) =>
+            {
+                false
+            }
+            ChangeKind::Maintenance => change.related,
+            ChangeKind::Configuration
+            | ChangeKind::Scaling
+            | ChangeKind::Restart
+            | ChangeKind::Health
+            | ChangeKind::Declaration => change.related || !is_placed,
+        });
+    }
+
     /// Returns the changes to list, and the number of all.
     pub(super) fn into_views(mut self) -> (Vec<RecordedChangeView>, usize) {
         let is_later = |change: &Change<'_>| change.earliest_time() > self.period.changes_to;
@@ -214,7 +234,11 @@ impl<'a> Changes<'a> {
         self.all.sort_by_key(|one| {
             (!one.related, one.kind >= ChangeKind::Health, is_later(one), Reverse(one.at))
         });
-        let view = |Change { at, kind, resource_id, summary, related, stored }: Change<'_>| {
+        let is_deployment = |one: &Change<'_>| one.related && one.kind <= ChangeKind::Rollout;
+        let likely_cause = self.all.iter().position(|one| is_deployment(one) && !is_later(one));
+        let likely_cause = likely_cause.filter(|_| self.period.is_estimated());
+        let view = |(place, change): (usize, Change<'_>)| {
+            let Change { at, kind, resource_id, summary, related, stored } = change;
             RecordedChangeView {
                 at: WallTime(at).to_string(),
                 kind: stored.map_or(kind.as_str(), |one| one.kind.as_str()).to_owned(),
@@ -222,9 +246,10 @@ impl<'a> Changes<'a> {
                 resource_id,
                 summary,
                 related,
+                is_likely_cause: likely_cause == Some(place),
             }
         };
-        (self.all.into_iter().map(view).collect(), total)
+        (self.all.into_iter().enumerate().map(view).collect(), total)
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, HashSet};
 
-use alerts::{HEALTH_ALERT_NAME, NAME};
+use alerts::{HEALTH_ALERT_NAME, Incident, NAME};
 use analysis::HOUR;
 use api_types::causes::{CausesView, SuspectView};
 use changes::{Change, INVENTORY, Visibility, newest_first};
@@ -98,10 +98,14 @@ impl Inquiry {
         }
         let mut suspects = candidates.rank(&symptoms, reader.as_ref(), &mut notes);
         suspects.retain(|suspect| !self.only_repeats_alert(suspect));
-        notes.extend(suspects.is_empty().then(|| NO_SUSPECT.to_owned()));
         let stored = self.stored_changes();
-        let (changes, total_changes) =
-            self.changes(&topology, &related, &stored, reader.as_ref()).into_views();
+        let mut changes = self.changes(&topology, &related, &stored, reader.as_ref());
+        if let Subject::Incident(incident) = &self.subject {
+            changes.retain_candidates(&failed_resources(incident));
+        }
+        let (changes, total_changes) = changes.into_views();
+        // A listed change is itself a candidate.
+        notes.extend((suspects.is_empty() && total_changes == 0).then(|| NO_SUSPECT.to_owned()));
         notes.extend((total_changes == 0).then(|| NO_CHANGE.to_owned()));
         notes.extend(reader.into_iter().flat_map(Reader::into_notes));
         Ok(CausesView {
@@ -192,6 +196,14 @@ impl Inquiry {
         let ids = self.events.iter().rev().map(|event| event.resource_id.as_str());
         ids.filter_map(|id| topology.workload_of(id).or_else(|| topology.position(id)))
     }
+}
+
+/// Returns the ids of the resources whose health alerts belong to an incident.
+fn failed_resources(incident: &Incident) -> Vec<&str> {
+    let all = incident.alerts.iter().map(|alert| &alert.labels);
+    let health =
+        all.filter(|labels| labels.get(NAME).is_some_and(|name| name == HEALTH_ALERT_NAME));
+    health.filter_map(|labels| labels.get("resource_id")).map(String::as_str).collect()
 }
 
 /// An event that has no labels counts as one of the resource that has its id now.

@@ -36,7 +36,7 @@ fn outcome<'a>(
         let Some((by, at)) = incident.acknowledgement() else { continue };
         outcome.examined += 1;
         if now.since(at) > MAX_AGE {
-            let detail = format!("{}, acknowledged by {by} at {at}", incident.cause);
+            let detail = format!("{}, acknowledged by {by} at {}", incident.cause, at.readable());
             outcome.add(None, &incident.id.to_string(), detail);
         }
     }

@@ -6,7 +6,7 @@ use alerts::Person;
 use model::{check::additions::has_path, fault::FAULT_RULES};
 use serde_json::{Map, Value};
 
-use crate::{Configuration, Error};
+use crate::{Configuration, Error, dashboard};
 
 /// The additions to an entry of `profiles`, in the form of [`has_path`]. The last part of each is a key or a value.
 const PROFILE_PATHS: [&str; 13] = [
@@ -90,6 +90,9 @@ fn first_addition(settings: &Value) -> Option<String> {
     if let Some(addition) = addition_to_on_call(&settings["alerts"]) {
         return Some(addition);
     }
+    if let Some(addition) = items(&settings["dashboards"]).iter().find_map(addition_to_dashboard) {
+        return Some(addition);
+    }
     items(&settings["profiles"]).iter().find_map(|entry| {
         let name = entry["name"].as_str().unwrap_or_default();
         Some(format!("{} in the profile {name:.60}", addition_to_profile(entry)?))
@@ -120,6 +123,11 @@ fn addition_to_client(settings: &Value) -> Option<&'static str> {
         let (parents, names) = path.split_at(path.rfind('.').map_or(0, |at| at + 1));
         names.split('|').find(|name| has_path(settings, &format!("{parents}{name}")))
     })
+}
+
+fn addition_to_dashboard(entry: &Value) -> Option<String> {
+    let name = entry["name"].as_str().unwrap_or_default();
+    Some(format!("`{}` in the dashboard {name:.60}", dashboard::first_addition(entry)?))
 }
 
 fn addition_to_on_call(alerts: &Value) -> Option<String> {
@@ -154,6 +162,9 @@ fn addition_to_receiver(receiver: &Value) -> Option<String> {
 fn addition_to_profile(entry: &Value) -> Option<String> {
     if let Some(path) = PROFILE_PATHS.into_iter().find(|path| has_path(entry, path)) {
         return path.rsplit('.').next().map(|last| format!("`{last}`"));
+    }
+    if let Some(key) = dashboard::first_addition(&entry["dashboard"]) {
+        return Some(format!("`{key}`"));
     }
     let is_large = |kind: &Value| items(&kind["rules"]).len() > LEGACY_MAX_RULES;
     let has_large_kind = items(&entry["resources"]).iter().any(is_large);
@@ -213,6 +224,12 @@ mod tests {
     }
 
     #[test]
+    fn an_addition_to_a_panel_is_named_with_its_dashboard() {
+        let settings = json!({"dashboards": [{"name": "shop", "panels": [{"style": {}}]}]});
+        assert_eq!(first_addition(&settings).as_deref(), Some("`style` in the dashboard shop"));
+    }
+
+    #[test]
     fn teams_are_an_addition_and_quotas_are_not() {
         assert_eq!(first_addition(&json!({"teams": [], "quotas": [{"series": 1}]})), None);
         let settings = json!({"teams": [{"name": "shop"}]});
@@ -227,6 +244,7 @@ mod tests {
             (with_rules(json!({"name": "a"}), 15), Some("a kind with more than 14 rules")),
             (with_rules(json!({"subject": []}), 1), Some("`subject`")),
             (json!({"resources": [{"serves_metrics": false}]}), Some("`serves_metrics`")),
+            (json!({"dashboard": {"panels": [{"kind": "gauge"}]}}), Some("`gauge`")),
             (json!({"adjusts": "auto"}), Some("`auto`")),
             (json!({"adjusts": "node", "overrides": [{"disable": ["raid"]}]}), None),
             (json!({"overrides": [{"disable": ["mount-missing"]}]}), Some("`mount-missing`")),

@@ -50,6 +50,14 @@ pub struct ObjectEdits {
 /// The name of an object, and its checked document unless it is deleted.
 type Admitted = (String, Option<Value>);
 
+/// Edits that passed every local check.
+struct PlannedEdits {
+    admitted: Vec<Admitted>,
+    plan: Plan,
+    view: PlanView,
+    warnings: Vec<String>,
+}
+
 impl Configuration {
     /// Saves and deletes objects, once every reachable node can run the result. `audit` gets the name of each, and the
     /// object before and after, without credentials.
@@ -74,7 +82,7 @@ impl Configuration {
             let (editor, versions) = (editor.clone(), versions.clone());
             move |this| this.plan_edits(&editor, kind, edits, &versions)
         });
-        let (admitted, plan, view) = planned.await??;
+        let PlannedEdits { admitted, plan, view, warnings } = planned.await??;
         let tried = self.try_everywhere(&survey, Trial::of_objects(kind, &admitted)).await;
         let mut nodes = tried.map_err(|error| match (error, &admitted[..]) {
             (Error::Rejected(_, problems), [(name, None)]) => Error::Conflict(format!(
@@ -116,7 +124,7 @@ impl Configuration {
                 nodes = self.activate_all(&survey).await;
             }
         }
-        Ok(ChangedObjectsView { dry_run, warnings: view.warnings(), plan: view, nodes })
+        Ok(ChangedObjectsView { dry_run, warnings, plan: view, nodes })
     }
 
     /// `versions` has that of each object's record. Blocks.
@@ -126,7 +134,7 @@ impl Configuration {
         kind: &'static Kind,
         edits: Vec<ObjectEdit>,
         versions: &[Option<String>],
-    ) -> Result<(Vec<Admitted>, Plan, PlanView), Error> {
+    ) -> Result<PlannedEdits, Error> {
         let before = self.current();
         let existing = self.objects_of(&before, kind);
         let teams = self.shards().teams();
@@ -172,7 +180,10 @@ impl Configuration {
             editor.check_size(&plan.after, &teams)?;
         }
         let view = self.describe_plan(&plan, &[], &editor.scope);
-        Ok((admitted, plan, view))
+        let names = admitted.iter().map(|(name, _)| name.as_str()).collect();
+        let mut warnings = view.warnings();
+        warnings.extend(self.empty_selections(&plan.after, kind, &names));
+        Ok(PlannedEdits { admitted, plan, view, warnings })
     }
 
     /// Returns the document to store for a body. `previous` is the scope of the object that it replaces.
@@ -243,7 +254,7 @@ fn check_objects(plan: &Plan, kind: &'static Kind, admitted: &[Admitted]) -> Res
     let mut problems: Vec<_> = warnings.map(|warning| warning.problem_among(&layers)).collect();
     for (index, (name, _)) in admitted.iter().enumerate() {
         let object = after.composed.find(kind, name);
-        let count = after.settings.alerts.dispatch.receivers.get(name).map_or(0, Vec::len);
+        let count = count_integrations(after, name);
         if object.is_some_and(|object| object.is_from_api(kind::RECEIVERS))
             && !(1..=MAX_INTEGRATIONS).contains(&count)
         {
@@ -255,6 +266,13 @@ fn check_objects(plan: &Plan, kind: &'static Kind, admitted: &[Admitted]) -> Res
         }
     }
     if problems.is_empty() { Ok(()) } else { Err(Error::Invalid(problems)) }
+}
+
+/// Includes the one integration of a receiver with `contacts: only`, which the dispatcher does not list.
+fn count_integrations(active: &Active, receiver: &str) -> usize {
+    let dispatch = &active.settings.alerts.dispatch;
+    let own = dispatch.receivers.get(receiver).map_or(0, Vec::len);
+    own + usize::from(dispatch.contacts_only.contains(receiver))
 }
 
 fn check_precondition(
@@ -291,4 +309,21 @@ fn modified(kind: &Kind, name: &str) -> Error {
         "someone else has changed the {} {name:.300}; review it, then retry",
         kind.noun
     ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{active::Layers, testing::BUILD};
+
+    #[test]
+    fn a_receiver_for_contacts_only_has_one_integration() {
+        let push = json!([{"url": "https://ntfy.example/"}]);
+        let files = json!({"alerts": {"receivers": [
+            {"name": "push", "contacts": "only", "ntfy_configs": push},
+            {"name": "empty"},
+        ]}});
+        let active = Active::new(&BUILD, None, Layers { files, ..Layers::default() });
+        assert_eq!(["push", "empty"].map(|name| count_integrations(&active, name)), [1, 0]);
+    }
 }

@@ -4,7 +4,7 @@
 //! is that file, and its name selects the command that checks it. Each block is checked in a directory that also has:
 //!
 //! - the named blocks of its page; of several with one name, the nearest;
-//! - a dummy for each secret file that the page names by a relative path;
+//! - a dummy for each secret file that the page names by a relative path, and for each file in `dashboards/`;
 //! - `certs/`, with certificates for the nodes n1, n2 and n3.
 
 use std::{
@@ -60,11 +60,12 @@ impl Block {
             })
     }
 
-    fn secret_files(&self) -> impl Iterator<Item = &str> {
+    fn dummy_files(&self) -> impl Iterator<Item = &str> {
         let words = self.text.split(|c: char| !c.is_ascii_alphanumeric() && !"._-/".contains(c));
         words.filter(|word| {
             let is_secret = SECRET_SUFFIXES.iter().any(|suffix| word.ends_with(suffix));
-            is_secret && is_inside(word) && !word.starts_with("certs/")
+            let is_dashboard = word.starts_with("dashboards/") && word.ends_with(".json");
+            (is_secret || is_dashboard) && is_inside(word) && !word.starts_with("certs/")
         })
     }
 
@@ -113,9 +114,13 @@ fn start(node: &Node, block: &Block, page: &[Block]) -> Result<(TempDir, Child)>
     let mut nearest_last: Vec<&Block> = page.iter().collect();
     nearest_last.sort_by_key(|other| Reverse(other.line.abs_diff(block.line)));
     for other in nearest_last {
-        for name in other.secret_files() {
-            // Validation parses the URL, but does not connect to it.
-            let text = if name.ends_with(".url") { "http://127.0.0.1:7420/hook" } else { "dummy" };
+        for name in other.dummy_files() {
+            let text = match name.rsplit('.').next() {
+                // Validation parses the URL, but does not connect to it.
+                Some("url") => "http://127.0.0.1:7420/hook",
+                Some("json") => r#"{"schemaVersion": 41, "panels": []}"#,
+                _ => "dummy",
+            };
             write(&at(name), text)?;
         }
         if let Some(name) = other.name() {

@@ -164,13 +164,18 @@ impl Fixture {
     pub(super) async fn check_recorded(&self, responses: &[Recorded]) -> Result<()> {
         for Recorded { records, bearer, path, response } in responses {
             let client = self.client_of(bearer)?;
+            let mut response = response.clone();
+            // This sentence is not stored, and now has the end of the silence in words.
+            if let Some(Value::String(text)) = response.get_mut("not_notified") {
+                *text = text.replace("T00:00:00.000Z", " 00:00:00 UTC");
+            }
             eventually(&format!("{path} shows {records}"), TIMEOUT, || async {
                 let now = client.get(path).await?.success()?.json();
                 if let Some(timeline) = response["timeline"].as_array() {
                     // A repeated entry is counted instead of appended.
                     starts_with(timeline, &now["timeline"], &["times"]).context("timeline")?;
                 }
-                same(response, &now, &self.ignoring(&VOLATILE))
+                same(&response, &now, &self.ignoring(&VOLATILE))
             })
             .await?;
         }

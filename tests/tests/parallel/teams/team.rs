@@ -157,7 +157,7 @@ impl Team {
             "config/objects" => json!({"kind": "objectives", "items": [
                 {"name": self.object("objectives"), "settings": {"target_percent": 99}}]}),
             "objectives/{name}" => json!({"target_percent": 99}),
-            "dashboards/{name}" | "changes" => json!({"title": name}),
+            "dashboards/{name}" | "dashboard/convert" | "changes" => json!({"title": name}),
             "status-pages/{name}" => json!({"title": name, "selector": format!("team={name}")}),
             "status-pages/{name}/incidents" | "status-pages/{name}/incidents/{id}/updates" => {
                 json!({"title": name, "message": name})

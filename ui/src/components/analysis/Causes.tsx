@@ -18,9 +18,10 @@ const CHANGE_COLUMNS: Column<RecordedChange>[] = [
   {
     name: "Change",
     kind: "wide",
-    cell: ({ summary, related, url }) => (
+    cell: ({ summary, related, is_likely_cause, url }) => (
       <>
-        <ChangeTitle text={summary} url={url} /> {related && <Badge>related</Badge>}
+        <ChangeTitle text={summary} url={url} />{" "}
+        {related && <Badge>{is_likely_cause ? "likely cause" : "related"}</Badge>}
       </>
     ),
   },
@@ -91,7 +92,11 @@ export function Causes({ causes, began }: { causes: CausesData; began?: string }
             rows={rows}
             id={({ place }) => place}
             columns={[{ name: "Time", cell: time }, ...CHANGE_COLUMNS]}
-            emptyText={`No rollout, and no change of configuration, maintenance or health, between ${period}.`}
+            emptyText={
+              began
+                ? `No change that could have caused it was recorded between ${period}.`
+                : `No rollout, and no change of configuration, maintenance or health, between ${period}.`
+            }
           />
         )}
       </ShowMore>

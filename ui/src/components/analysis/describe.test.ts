@@ -32,7 +32,7 @@ test("amounts have the unit of the metric or of the Kubernetes resource", () => 
 
 test("only the metrics of resources get a readable title", () => {
   const { series } = forecast({});
-  expect(seriesTitle(series)).toBe("Disk usage: _var");
+  expect(seriesTitle(series)).toBe("Disk usage of /var");
   expect(seriesTitle({ ...series, resource_id: null, metric: "job:requests:rate5m" })).toBe("job:requests:rate5m");
 });
 

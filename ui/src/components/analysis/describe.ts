@@ -1,8 +1,8 @@
 // Texts and classifications for the results of the analysis.
 
-import type { AnalysedSeries, CapacityForecast, Impact } from "../../api/schemas";
-import { count, formatValue, number, unitOf } from "../../base/format";
-import { readableName } from "../../base/titles";
+import type { AnalysedSeries, CapacityForecast, DetailsTable, Impact } from "../../api/schemas";
+import { count, formatReading, formatValue, number, unitOf } from "../../base/format";
+import { metricTitle } from "../../base/titles";
 
 export const DAY = 86_400_000;
 /** A capacity that is this full is listed even without a trend. */
@@ -17,11 +17,10 @@ export const seriesKey = (series: AnalysedSeries): string =>
   `${series.resource_id ?? labelsText(series)} ${series.metric}`;
 
 /** Returns the title that a resource's metric has on its chart. A PromQL series keeps the name that queries use. */
-export function seriesTitle({ resource_id, metric }: AnalysedSeries): string {
-  const [name = "", ...item] = metric.split(":");
+export function seriesTitle({ resource_id, metric }: AnalysedSeries, tables?: DetailsTable[]): string {
+  if (!resource_id) return metric;
   // The title of `duration_ms` depends on the kind of check, which a series does not have.
-  const title = name === "duration_ms" ? "Duration" : readableName(name);
-  return resource_id ? [title, item.join(":")].filter(Boolean).join(": ") : metric;
+  return metricTitle(metric.replace(/^duration_ms(?=:|$)/, "duration"), tables);
 }
 
 /** Infers the unit. Kubernetes quotas and requests have it in the label `resource`, not in the metric's name. */
@@ -34,7 +33,7 @@ export const usedPercent = ({ current, limit }: CapacityForecast): number | unde
 export function usageText({ series, current, limit }: CapacityForecast): string {
   const unit = seriesUnit(series);
   const isImplied = limit === null || (unit === "percent" && limit === 100);
-  return formatValue(current, unit) + (isImplied ? "" : ` of ${formatValue(limit, unit)}`);
+  return formatReading(current, unit) + (isImplied ? "" : ` of ${formatValue(limit, unit)}`);
 }
 
 /** Formats the growth. That of a percentage is in points, because "+50 %" would read as relative growth. */

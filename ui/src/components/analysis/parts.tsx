@@ -2,8 +2,11 @@
 
 import { type ReactNode, useState } from "react";
 import { Link } from "wouter";
-import type { AnalysedSeries, AnalysisProgress } from "../../api/schemas";
+import { resourcePath } from "../../api/checks";
+import type { AnalysedSeries, AnalysisProgress, ResourceDetails } from "../../api/schemas";
+import { useQuery } from "../../api/useQuery";
 import { count, number } from "../../base/format";
+import { hasPathItem } from "../../base/titles";
 import { buildUrl, type QueryParams, resourcePage } from "../../base/url";
 import { Hint, Warning } from "../layout";
 import { ResourceName } from "../ResourceName";
@@ -31,9 +34,12 @@ export function Progress({ progress: { computed_at, pending, skipped, warnings }
   );
 }
 
-export const SeriesTitle = ({ series }: { series: AnalysedSeries }) => (
-  <span title={series.metric}>{seriesTitle(series)}</span>
-);
+/** Only the details of a resource have the real paths of its file systems. */
+export function SeriesTitle({ series }: { series: AnalysedSeries }) {
+  const { resource_id: id, metric } = series;
+  const path = id && hasPathItem(metric) ? `${resourcePath(id)}/details?consistency=stale` : null;
+  return seriesTitle(series, useQuery<ResourceDetails>(path, Infinity).data?.tables);
+}
 
 /** A link to the resource of a series, whose charts then show the time range `time`; or the labels of a PromQL series. */
 export const SeriesOwner = ({ series, time }: { series: AnalysedSeries; time: QueryParams }) =>

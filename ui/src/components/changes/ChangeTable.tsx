@@ -6,14 +6,15 @@ import { ShowMore } from "../analysis/parts";
 import { ConfirmDialog } from "../ConfirmDialog";
 import { ResourceLink } from "../health";
 import { type Column, Hint, Table, Warning } from "../layout";
+import { withCode } from "../withCode";
 
 export function ChangeTitle({ text, url }: { text: string; url?: string | null }) {
   return url ? (
     <a href={url} target="_blank" rel="noreferrer">
-      {text}
+      {withCode(text)}
     </a>
   ) : (
-    text
+    withCode(text)
   );
 }
 

@@ -2,6 +2,7 @@ import { BellOff } from "lucide-react";
 import type { Mute } from "../../api/schemas";
 import { now } from "../../base/clock";
 import { timeOfDay } from "../../base/format";
+import { readable } from "../../base/sentences";
 
 const KINDS: Record<Mute["kind"], string> = {
   pause: "Paused",
@@ -24,7 +25,7 @@ export const describeMute = ({ kind, until }: Pick<Mute, "kind" | "until">): str
 /** The node's reason for sending no notification, and its end. The tooltip has the details. */
 export function Muted({ muted }: { muted: Mute }) {
   return (
-    <span title={muted.text}>
+    <span title={readable(muted.text)}>
       <BellOff /> {describeMute(muted)}
     </span>
   );

@@ -13,6 +13,7 @@ import { Muted, withholding } from "../../components/mute/Muted";
 import { incidentSubject } from "../../components/mute/subjects";
 import { NotificationWarning } from "../../components/NotificationWarning";
 import { useFreezeOnHover } from "../../components/useFreezeOnHover";
+import { withCode } from "../../components/withCode";
 import { IncidentMuteButton } from "../mute/IncidentMuteButton";
 import { OpenIncidentButton } from "./handling";
 
@@ -24,7 +25,7 @@ const TITLE_COLUMN: Column<Incident> = {
   cell: (incident) => (
     <span className="with-icon wraps">
       <HealthIcon health={healthOf(incident)} />
-      <Link href={`/incidents/${incident.id}`}>{incident.title}</Link>
+      <Link href={`/incidents/${incident.id}`}>{withCode(incident.title)}</Link>
     </span>
   ),
 };

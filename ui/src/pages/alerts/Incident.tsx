@@ -23,12 +23,13 @@ import {
   useIncidentActions,
 } from "../../components/incidentActions";
 import { LogsCard } from "../../components/Logs";
-import { Badge, Card, Heading, Hint, QueryView, Select, StatList, Table } from "../../components/layout";
+import { Badge, Card, Heading, Hint, QueryView, Select, Table } from "../../components/layout";
 import { Menu } from "../../components/Menu";
 import { muting } from "../../components/mute/MuteButton";
 import { Muted, withholding } from "../../components/mute/Muted";
 import { incidentSubject } from "../../components/mute/subjects";
 import { runAction } from "../../components/toasts";
+import { withCode } from "../../components/withCode";
 import { IncidentMuteButton } from "../mute/IncidentMuteButton";
 import { AddNoteButton, Assignment, CloseIncidentButton, Notes } from "./handling";
 import { IncidentFaults } from "./IncidentFaults";
@@ -42,12 +43,36 @@ interface Props {
   incident: IncidentData;
 }
 
+function Responders({ incident }: Props) {
+  const { notified, not_notified, muted, acknowledged_by, assignee } = incident;
+  const canAssign = useIncidentActions() && !incident.ended_at;
+  const reason = not_notified ?? withholding(muted)?.text;
+  return (
+    <section aria-label="Responders" className="responders">
+      <dl>
+        <dt>Notified</dt>
+        <dd>
+          {notified.join(", ") || "No one"}
+          {reason && <span className="muted"> · {withCode(reason)}</span>}
+        </dd>
+        <dt>Acknowledged by</dt>
+        <dd>{acknowledged_by ?? "No one"}</dd>
+        <dt>Assignee</dt>
+        <dd className="tools">
+          {assignee ?? "No one"}
+          {canAssign && <Assignment incident={incident} />}
+        </dd>
+      </dl>
+    </section>
+  );
+}
+
 function WhatIsBroken({ incident }: Props) {
   const { started_at: start, ended_at: end, runbook, severity, acknowledged_by } = incident;
   const muted = withholding(incident.muted);
   return (
     <Card title="What is broken?">
-      <p className="incident-title">{incident.title}</p>
+      <p className="incident-title">{withCode(incident.title)}</p>
       <p className="tools">
         <Badge>{!end && acknowledged_by ? `Acknowledged by ${acknowledged_by}` : capitalize(incident.state)}</Badge>
         {severity && <Badge title="Severity">{capitalize(severity)}</Badge>}
@@ -62,6 +87,7 @@ function WhatIsBroken({ incident }: Props) {
           {!end && " ago"}
         </span>
       </p>
+      <Responders incident={incident} />
       {incident.outside_cause && <p>{incident.outside_cause}</p>}
       {/* The runbook comes from a label and can be any text, so only HTTP(S) URLs become links. */}
       {runbook && (
@@ -139,28 +165,10 @@ function WhatWasLogged({ incident: { id, started_at, ended_at } }: Props) {
   return <LogsCard title="What was logged?" queryKey={url} url={() => url} tools={tools} />;
 }
 
-function WhoIsWorking({ incident }: Props) {
-  const tools = useIncidentActions() && (
-    <>
-      {!incident.ended_at && <Assignment incident={incident} />}
-      <AddNoteButton incident={incident} />
-    </>
-  );
+function NotesCard({ incident }: Props) {
   return (
-    <Card title="Who is working on it?" tools={tools}>
-      <section aria-label="Responders">
-        <StatList
-          all={[
-            [
-              "Notified",
-              incident.notified.join(", ") || "No one",
-              incident.not_notified ?? withholding(incident.muted)?.text,
-            ],
-            ["Acknowledged by", incident.acknowledged_by ?? "No one"],
-            ["Assignee", incident.assignee ?? "No one"],
-          ]}
-        />
-      </section>
+    <Card title="Notes" tools={useIncidentActions() && <AddNoteButton incident={incident} />}>
+      {incident.notes.length === 0 && <Hint>No notes yet.</Hint>}
       <Notes incident={incident} />
     </Card>
   );
@@ -179,7 +187,7 @@ function Details({ incident }: Props) {
       <WhatChanged incident={incident} />
       <WhatWasLogged incident={incident} />
       <WhoIsAffected incident={incident} />
-      <WhoIsWorking incident={incident} />
+      <NotesCard incident={incident} />
       <ActionsCard targets={[...new Set(targets)]} filter={{ incident: String(id) }} />
       <Card title="Timeline">
         <Table
@@ -188,7 +196,11 @@ function Details({ incident }: Props) {
           emptyText="No events yet."
           columns={[
             { name: "Time", cell: ({ at }) => formatTimestamp(at) },
-            { name: "Event", kind: "wide", cell: ({ text, times }) => (times > 1 ? `${text} (${times} times)` : text) },
+            {
+              name: "Event",
+              kind: "wide",
+              cell: ({ text, times }) => withCode(times > 1 ? `${text} (${times} times)` : text),
+            },
           ]}
         />
       </Card>

@@ -1,6 +1,7 @@
 import { resourcePath } from "../../api/checks";
 import { get } from "../../api/client";
 import { sharedMachine } from "../../api/machines";
+import type { ResourceDetails } from "../../api/schemas";
 import type { Incident, Resource } from "../../api/types";
 import { useQuery } from "../../api/useQuery";
 import { MachineLink } from "../../components/health";
@@ -11,7 +12,20 @@ import { faultsOf } from "../resource/faults";
 async function load(id: string, signal: AbortSignal) {
   const resource = await get<Resource>(`${resourcePath(id)}?consistency=stale`, signal);
   const machine = resource.machine_name ? await sharedMachine(id, signal) : null;
-  return { machine, faults: machine?.faults ?? faultsOf(resource) };
+  return { machine, isHttp: "http" in resource.check, faults: machine?.faults ?? faultsOf(resource) };
+}
+
+/** The start of the body with which the server has rejected an HTTP check's last request. */
+function ErrorResponse({ id }: { id: string }) {
+  const { data } = useQuery<ResourceDetails>(`${resourcePath(id)}/details?consistency=stale`, 15);
+  const [status, body] = data?.tables.find(({ name }) => name === "error_response")?.rows[0] ?? [];
+  if (!body) return null;
+  return (
+    <section className="error-response" aria-label="Error response">
+      <p className="muted">The server responded with {String(status)}:</p>
+      <pre>{String(body)}</pre>
+    </section>
+  );
 }
 
 /** The open faults of the resource or machine that has caused an incident. The chart below reports a failed request. */
@@ -20,7 +34,7 @@ export function IncidentFaults({ incident: { alerts, cause, ended_at } }: { inci
   const id = ids.find((one) => one === cause) ?? ids[0] ?? "";
   const { data } = useQuery(id && !ended_at ? `faults ${id}` : null, 5, { load: (signal) => load(id, signal) });
   if (!data) return null;
-  const { machine, faults } = data;
+  const { machine, isHttp, faults } = data;
   return (
     <>
       {machine && (
@@ -29,6 +43,7 @@ export function IncidentFaults({ incident: { alerts, cause, ended_at } }: { inci
           {machine.diagnosis}
         </p>
       )}
+      {isHttp && <ErrorResponse id={id} />}
       {faults.length > 0 && <FaultTable faults={faults} showsViews={!!machine} />}
     </>
   );

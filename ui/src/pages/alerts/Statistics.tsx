@@ -1,25 +1,63 @@
-import type { IncidentStatistics, TeamIncidentStatistics } from "../../api/schemas";
+import { Link } from "wouter";
+import type { IncidentStatistics, NoisyAlert, TeamIncidentStatistics } from "../../api/schemas";
+import { usePermissions } from "../../api/session";
 import { useQuery } from "../../api/useQuery";
 import { now } from "../../base/clock";
 import { formatDuration, number } from "../../base/format";
-import { buildUrl, useQueryParams } from "../../base/url";
-import { Card, Empty, Heading, Hint, QueryView, Select, StatList, Table } from "../../components/layout";
+import { faultTitle } from "../../base/titles";
+import { buildUrl, type QueryParams, useQueryParams } from "../../base/url";
+import { AdjustButton } from "../../components/adjustments/AdjustButton";
+import { DAY } from "../../components/analysis/describe";
+import { ResourceLink } from "../../components/health";
+import { Card, type Column, Empty, Heading, Hint, QueryView, StatList, Table } from "../../components/layout";
+import { formatRange, RangeSelect, TIME_ZONE } from "../../components/RangeSelect";
+import { periodParams } from "../../components/timeRange";
+import { NO_PERIOD, presetParams, presets, readPeriod } from "../uptime/period";
+import "../../styles/alerts.css";
 
-const MONTHS = 12;
-const monthName = new Intl.DateTimeFormat("en", { month: "long", year: "numeric", timeZone: "UTC" });
+type Names = IncidentStatistics["names"];
+
 const lasted = (seconds: number | null) => (seconds === null ? "–" : formatDuration(seconds * 1000));
+const rangeOf = ({ from, to }: IncidentStatistics) => ({ from: Date.parse(from), to: Date.parse(to) });
 
-/** Returns the names of the latest months by `YYYY-MM`, starting with the current one in the browser's time zone. */
-function recentMonths(): Record<string, string> {
-  const today = new Date(now());
-  const starts = Array.from(
-    { length: MONTHS },
-    (_, n) => new Date(Date.UTC(today.getFullYear(), today.getMonth() - n)),
+function Subject({ noisy, names }: { noisy: NoisyAlert; names: Names }) {
+  const { kind, name, subject, resource_id: id, rule_group: group } = noisy;
+  const resource = id && <ResourceLink id={id} name={names?.[id]} />;
+  if (kind === "resource") return resource;
+  if (kind === "fault") {
+    return (
+      <span className="noisy-fault" title={name}>
+        {faultTitle(name, subject)} <span className="muted">on</span> {resource}
+      </span>
+    );
+  }
+  return (
+    <span>
+      {name} {kind === "rule" && <span className="muted">{group ? `rule in the group ${group}` : "rule"}</span>}
+    </span>
   );
-  return Object.fromEntries(starts.map((start) => [start.toISOString().slice(0, 7), monthName.format(start)]));
 }
 
-function Team({ statistics, names }: { statistics: TeamIncidentStatistics; names: IncidentStatistics["names"] }) {
+/** Opens the place where the alert can be made quieter. */
+function Remedy({ noisy }: { noisy: NoisyAlert }) {
+  const { kind, name, subject, resource_id: id, rule_group: group } = noisy;
+  const verb = usePermissions().canWrite ? "Edit" : "View";
+  if (kind === "fault" && id) return <AdjustButton fault={{ id, code: name, subject }} />;
+  if (!group) return null;
+  return (
+    <Link className="button" aria-label={`${verb} rule ${name}`} href={buildUrl("/rules/edit", { group, rule: name })}>
+      {verb} rule
+    </Link>
+  );
+}
+
+function Team({ statistics, names }: { statistics: TeamIncidentStatistics; names: Names }) {
+  const columns: Column<NoisyAlert>[] = [
+    { name: "Noisiest alerts", kind: "wide", cell: (noisy) => <Subject noisy={noisy} names={names} /> },
+    { name: "Pages", kind: "number", cell: ({ pages }) => number(pages) },
+    { name: "Incidents", kind: "number", cell: ({ incidents }) => number(incidents) },
+    { name: "Actions", kind: "number", cell: (noisy) => <Remedy noisy={noisy} /> },
+  ];
   return (
     <Card title={statistics.team === null ? "Without a team" : `Team ${statistics.team}`}>
       <StatList
@@ -31,14 +69,10 @@ function Team({ statistics, names }: { statistics: TeamIncidentStatistics; names
         ]}
       />
       <Table
-        rows={statistics.noisiest}
-        id={({ cause }) => cause}
-        emptyText="No alerts."
-        columns={[
-          { name: "Noisiest alerts", kind: "wide", cell: ({ cause }) => names?.[cause] ?? cause },
-          { name: "Incidents", kind: "number", cell: ({ incidents }) => number(incidents) },
-          { name: "Pages", kind: "number", cell: ({ pages }) => number(pages) },
-        ]}
+        rows={statistics.noisiest_alerts ?? []}
+        id={({ kind, name, resource_id, subject, rule_group }) => [kind, name, resource_id, subject, rule_group].join()}
+        emptyText="All these incidents were opened by hand."
+        columns={columns}
       />
     </Card>
   );
@@ -46,19 +80,26 @@ function Team({ statistics, names }: { statistics: TeamIncidentStatistics; names
 
 export default function Statistics() {
   const [parameters, change] = useQueryParams();
-  const months = recentMonths();
-  const month = parameters.get("month") ?? Object.keys(months)[0] ?? "";
-  const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
-  const path = buildUrl("/api/v1/incidents/statistics", { month, time_zone: zone });
+  const period = readPeriod(parameters);
+  const path = buildUrl("/api/v1/incidents/statistics", { ...period.terms, time_zone: TIME_ZONE });
   const query = useQuery<IncidentStatistics>(path, 120);
+  const setPeriod = (chosen: QueryParams) => change({ ...NO_PERIOD, ...chosen }, true);
   return (
     <>
       <Heading title="Incident statistics">
-        <span className="muted">Time zone {zone}</span>
-        <Select label="Month" value={month} options={months} onChange={(month) => change({ month })} />
+        <RangeSelect
+          value={period.value}
+          presets={presets(now())}
+          onPreset={(key) => setPeriod(presetParams(key))}
+          period={query.data ? rangeOf(query.data) : { from: now() - DAY, to: now() }}
+          onCustom={(range) => setPeriod(periodParams(range))}
+        />
       </Heading>
-      {query.data?.is_complete === false && (
-        <Hint>Some incidents of this month may no longer be stored, so the numbers may be too low.</Hint>
+      {query.data && (
+        <Hint>
+          {formatRange(rangeOf(query.data))}. Night is from 22:00 to 07:00.
+          {!query.data.is_complete && " Some incidents may no longer be stored, so the numbers may be too low."}
+        </Hint>
       )}
       <QueryView query={query}>
         {({ items, names }) =>
@@ -66,7 +107,7 @@ export default function Statistics() {
             items.map((one) => <Team key={one.team ?? ""} statistics={one} names={names} />)
           ) : (
             <div className="card">
-              <Empty title="No incidents are stored for this month">
+              <Empty title="No incidents are stored for this period">
                 This page shows how often each team was paged, and how quickly it responded.
               </Empty>
             </div>

@@ -38,7 +38,7 @@ function NoPanels({ add }: { add?: () => void }) {
   return (
     <div className="card">
       <Empty title="No panels yet" action={button}>
-        A panel shows a query as a chart, a heatmap, a number or a table.
+        A panel shows a query as a chart, a heatmap, a number, a gauge or a table.
       </Empty>
     </div>
   );
@@ -59,9 +59,11 @@ function DashboardEditor({ board, change, open, setOpen }: EditorProps) {
     set(panels.toSpliced(from, 1).toSpliced(Math.max(0, to), 0, panels[from] ?? NEW_PANEL));
   const tools = (index: number) => {
     const subject = `panel ${panels[index]?.title || index + 1}`;
+    // The form moves a panel that has a position.
+    const canMove = !panels[index]?.position || panels[index].kind === "row";
     const items = [
-      index > 0 && { name: "Move up", select: () => move(index, index - 1) },
-      index < panels.length - 1 && { name: "Move down", select: () => move(index, index + 1) },
+      canMove && index > 0 && { name: "Move up", select: () => move(index, index - 1) },
+      canMove && index < panels.length - 1 && { name: "Move down", select: () => move(index, index + 1) },
       { name: "Remove", select: () => set(panels.toSpliced(index, 1)) },
     ];
     return (

@@ -1,5 +1,5 @@
 import { Plus } from "lucide-react";
-import { useState } from "react";
+import { useRef, useState } from "react";
 import { Link, useLocation } from "wouter";
 import { errorMessage } from "../../api/client";
 import type { ListedDashboard } from "../../api/schemas";
@@ -11,22 +11,45 @@ import { TextField } from "../../components/fields";
 import { Dialog, Empty, Heading, Hint, QueryView, Warning } from "../../components/layout";
 import { Owner } from "../../components/objects/Owner";
 import { Form } from "../../components/toasts";
-import { decodeText, importDashboard } from "./grafana";
+import { convertFile, notesOf } from "./importFile";
 import type { DashboardModel } from "./model";
 import { createDashboard } from "./storage";
 import { TEMPLATES } from "./templates";
 
-const MAX_FILE_SIZE = 5 * 1024 * 1024;
+/** The dashboard itself marks every panel, so the dialog lists only the first few. */
+const MAX_LISTED_NOTES = 3;
+
+function Preview({ board }: { board: DashboardModel }) {
+  const panels = board.panels.filter(({ kind }) => kind !== "row");
+  const marked = panels.filter(({ notes }) => notes?.length).length;
+  const notes = notesOf(board);
+  return (
+    <>
+      <p role="status">
+        {`“${board.title}” has ${count(panels.length, "panel")}.`}
+        {marked > 0 && ` ${marked} will be marked as not fully converted.`}
+      </p>
+      {notes.slice(0, MAX_LISTED_NOTES).map((note) => (
+        <Hint key={note}>{note}</Hint>
+      ))}
+      {notes.length > MAX_LISTED_NOTES && <Hint>{`And ${count(notes.length - MAX_LISTED_NOTES, "more note")}.`}</Hint>}
+    </>
+  );
+}
 
 function Import({ create }: { create: (board: DashboardModel) => Promise<void> }) {
-  const [read, setRead] = useState<Partial<ReturnType<typeof importDashboard>> & { failure?: string }>({});
+  const [read, setRead] = useState<{ board?: DashboardModel; failure?: string }>({});
+  const chosen = useRef<File>(undefined);
   const choose = async (file?: File) => {
-    try {
-      if (file && file.size > MAX_FILE_SIZE) throw new Error("The file is larger than 5 MiB.");
-      setRead(file ? importDashboard(decodeText(new Uint8Array(await file.arrayBuffer()))) : {});
-    } catch (error) {
-      setRead({ failure: errorMessage(error) });
-    }
+    chosen.current = file;
+    setRead({});
+    if (!file) return;
+    const result = await convertFile(file).then(
+      (board) => ({ board }),
+      (error) => ({ failure: errorMessage(error) }),
+    );
+    // The response for an earlier file can arrive last.
+    if (chosen.current === file) setRead(result);
   };
   const submit = () =>
     read.board ? create(read.board) : Promise.reject(new Error("Select a valid dashboard JSON file."));
@@ -40,12 +63,7 @@ function Import({ create }: { create: (board: DashboardModel) => Promise<void> }
         onChange={({ target }) => choose(target.files?.[0])}
       />
       {read.failure && <Warning>{read.failure}</Warning>}
-      {read.board && (
-        <p role="status">{`“${read.board.title}” has ${count(read.board.panels.filter(({ kind }) => kind !== "row").length, "panel")}.`}</p>
-      )}
-      {[...new Set(read.notes)].map((note) => (
-        <Hint key={note}>{note}</Hint>
-      ))}
+      {read.board && <Preview board={read.board} />}
     </Form>
   );
 }

@@ -3,33 +3,38 @@
 import { type ReactNode, useState } from "react";
 import { evaluate } from "../../api/promql";
 import { useDebounced } from "../../base/useDebounced";
-import { FieldRow, SelectField, TextAreaField, TextField } from "../../components/fields";
+import { CheckboxField, FieldRow, SelectField, TextAreaField, TextField } from "../../components/fields";
 import { Dialog, Hint } from "../../components/layout";
 import { PromqlEditor } from "../../components/PromqlEditor";
 import { useTimeRange } from "../../components/timeRange";
 import { Form, type ReadField } from "../../components/toasts";
 import { interpolateQuery, type Scope } from "./interpolate";
 import { MAX_QUERIES, type Panel, type PanelQuery } from "./model";
+import { DisplayFields, SizeFields } from "./PanelOptions";
 import { PanelData } from "./PanelView";
+import { withNewQuery, withoutQuery } from "./queries";
 
 const KINDS: Record<Panel["kind"], string> = {
   line: "Time series",
   heatmap: "Heatmap",
   stat: "Stat",
+  gauge: "Gauge",
+  bargauge: "Bar gauge",
   table: "Table",
   text: "Text",
   row: "Row",
 };
-const WIDTHS = { 3: "1/4 width", 4: "1/3 width", 6: "1/2 width", 8: "2/3 width", 12: "Full width" };
 const UNITS = {
   "": "No unit",
   percent: "Percent (0–100)",
   percentunit: "Percent (0.0–1.0)",
   bytes: "Bytes",
   Bps: "Bytes per second",
+  bps: "Bits per second",
   ms: "Milliseconds",
   s: "Seconds",
   ops: "Per second",
+  celsius: "Degrees Celsius",
 };
 /** Longer than the pause between two keys, because half a query is usually a syntax error. */
 const PREVIEW_DELAY = 600;
@@ -40,7 +45,7 @@ function Preview({ panel, scope }: { panel: Panel; scope: Scope }) {
     <section className="panel-preview" aria-label="Preview">
       <h3>Preview</h3>
       {queries.length > 0 ? (
-        <PanelData panel={{ ...panel, title: panel.title || "Untitled", queries }} scope={scope} canZoom={false} />
+        <PanelData panel={{ ...panel, title: panel.title || "Untitled", queries }} scope={scope} isPreview />
       ) : (
         <Hint>Enter a query to see its result.</Hint>
       )}
@@ -75,7 +80,7 @@ function QueryFields({ panel, onChange }: { panel: Panel; onChange: (queries: Pa
           <button
             type="button"
             aria-label={`Remove query ${index + 1}`}
-            onClick={() => onChange(queries.toSpliced(index, 1))}
+            onClick={() => onChange(withoutQuery(panel, index))}
           >
             Remove
           </button>
@@ -87,7 +92,7 @@ function QueryFields({ panel, onChange }: { panel: Panel; onChange: (queries: Pa
     <>
       {queries.map(fields)}
       {queries.length < MAX_QUERIES && (
-        <button type="button" className="plain" onClick={() => onChange([...queries, { expr: "" }])}>
+        <button type="button" className="plain" onClick={() => onChange(withNewQuery(queries))}>
           Add query
         </button>
       )}
@@ -133,32 +138,35 @@ export function PanelDialog({ title, action, panel, scope, onApply, close, child
             required
             maxLength={200}
           />
+          <TextField
+            label="Description"
+            value={draft.description ?? ""}
+            onChange={({ target }) => change({ description: target.value || undefined })}
+            maxLength={2000}
+          />
           {children}
         </FieldRow>
-        <FieldRow>
-          <SelectField
-            label="Visualization"
-            value={draft.kind}
-            options={KINDS}
-            onChange={({ target }) => change({ kind: target.value as Panel["kind"] })}
-          />
-          {hasQueries && (
+        <div className="panel-options">
+          <FieldRow>
             <SelectField
-              label="Unit"
-              value={draft.unit ?? ""}
-              options={UNITS}
-              onChange={({ target }) => change({ unit: target.value })}
+              label="Visualization"
+              value={draft.kind}
+              options={KINDS}
+              onChange={({ target }) => change({ kind: target.value as Panel["kind"] })}
             />
-          )}
-          {draft.kind !== "row" && (
-            <SelectField
-              label="Width"
-              value={draft.width}
-              options={WIDTHS}
-              onChange={({ target }) => change({ width: Number(target.value) })}
-            />
-          )}
-        </FieldRow>
+            {hasQueries && (
+              <SelectField
+                label="Unit"
+                value={draft.style?.unit ?? draft.unit ?? ""}
+                options={UNITS}
+                onChange={({ target }) =>
+                  change({ unit: target.value, style: draft.style && { ...draft.style, unit: undefined } })
+                }
+              />
+            )}
+            {draft.kind !== "row" && <SizeFields panel={draft} change={change} />}
+          </FieldRow>
+        </div>
         {isText && (
           <TextAreaField
             label="Text"
@@ -169,6 +177,14 @@ export function PanelDialog({ title, action, panel, scope, onApply, close, child
           />
         )}
         {hasQueries && <QueryFields panel={draft} onChange={(changed) => change({ queries: changed })} />}
+        {hasQueries && <DisplayFields panel={draft} change={change} />}
+        {!!panel.notes?.length && (
+          <CheckboxField
+            label="Mark as different from the original"
+            checked={!!draft.notes}
+            onChange={({ target }) => change({ notes: target.checked ? panel.notes : undefined })}
+          />
+        )}
         {hasQueries && <Preview panel={{ ...draft, queries }} scope={scope} />}
       </Form>
     </Dialog>

@@ -1,42 +1,45 @@
-import { type ReactNode, useEffect, useRef, useState } from "react";
+import { type CSSProperties, type ReactNode, useEffect, useMemo, useRef, useState } from "react";
 import { Link } from "wouter";
-import { evaluate } from "../../api/promql";
+import { type Exemplar, queryExemplars } from "../../api/promql";
 import { useQuery } from "../../api/useQuery";
-import { formatValue } from "../../base/format";
 import { buildUrl, useQueryParams } from "../../base/url";
+import { thinOut } from "../../components/chart/exemplars";
+import { type Appearance, compileRegex } from "../../components/chart/style";
 import { ResultHeatmap } from "../../components/Heatmap";
-import { Card, QueryView } from "../../components/layout";
-import { emptyText, LastValues, QueryWarnings, ResultChart, type Results } from "../../components/Result";
+import { Card, QueryView, Warning } from "../../components/layout";
+import { QueryWarnings, ResultChart, type Results } from "../../components/Result";
 import { timeParams, useTimeRange } from "../../components/timeRange";
 import { interpolateQuery, interpolateText, type Scope } from "./interpolate";
-import type { Panel } from "./model";
+import type { Panel, Position } from "./model";
+import { PanelMarks } from "./PanelMarks";
+import { appearanceOf, requestsOf, runRequest } from "./queries";
+import { TablePanel } from "./TablePanel";
+import { ValuePanel } from "./ValuePanel";
 import "../../styles/dashboards.css";
-
-/** The number of steps in a chart. The other kinds show only the latest value. */
-const POINTS: Partial<Record<Panel["kind"], number>> = { line: 240, heatmap: 120 };
+import "../../styles/panels.css";
 
 interface DataProps {
   panel: Panel;
-  canZoom?: boolean;
+  /** Set in the panel's editor, where a chart does not zoom, and explains why it has no exemplars. */
+  isPreview?: boolean;
 }
 
-function Visualization({ panel: { kind, title, unit }, ...chart }: DataProps & { results: Results }) {
-  if (kind === "line") return <ResultChart title={title} unit={unit} {...chart} />;
-  if (kind === "heatmap") return <ResultHeatmap title={title} unit={unit} {...chart} />;
-  const { results } = chart;
-  const all = results.flatMap(({ series }) => series);
-  if (kind === "table" || all.length > 1)
-    return (
-      // biome-ignore lint/a11y/noNoninteractiveTabindex: a scrollable region must be focusable
-      <div className="scroll-box" tabIndex={0}>
-        <LastValues results={results} unit={unit} />
-      </div>
-    );
-  return all[0] ? (
-    <p className="stat">{formatValue(all[0].points.at(-1)?.[1], unit)}</p>
-  ) : (
-    <p className="muted">{emptyText(results, "No data")}</p>
-  );
+interface Loaded {
+  results: Results;
+  /** Undefined if they could not be read. */
+  exemplars?: Exemplar[];
+}
+
+function Visualization({ panel, exemplars, isPreview, ...data }: DataProps & Loaded & { appearance: Appearance }) {
+  const shared = { ...data, canZoom: !isPreview };
+  const { kind, title, legend, links = [] } = panel;
+  if (kind === "heatmap") return <ResultHeatmap title={title} unit={shared.appearance.style?.unit} {...shared} />;
+  if (kind === "table") return <TablePanel panel={panel} {...shared} />;
+  if (kind !== "line") return <ValuePanel panel={panel} {...shared} />;
+  // Imported dashboards often request exemplars for series that have none.
+  const showsExemplars = panel.queries.some((query) => query.exemplars) && (isPreview || exemplars?.length !== 0);
+  const marked = showsExemplars ? { all: exemplars, links } : undefined;
+  return <ResultChart title={title} legend={legend} exemplars={marked} {...shared} />;
 }
 
 /** Detects when an element first nears the viewport, so that large dashboards do not run all their queries at once. */
@@ -54,47 +57,74 @@ function useNearViewport() {
 }
 
 /** Runs a panel's queries, unless it is deferred, and shows the results. */
-export function PanelData({ panel, scope, canZoom, isDeferred }: DataProps & { scope: Scope; isDeferred?: boolean }) {
+export function PanelData({ panel, scope, isPreview, isDeferred }: DataProps & { scope: Scope; isDeferred?: boolean }) {
   const time = useTimeRange();
-  const points = POINTS[panel.kind] ?? 1;
-  const queries = panel.queries.map(({ expr, legend = "" }) => ({
-    expr: interpolateQuery(expr, scope),
-    legend: interpolateText(legend, scope),
-  }));
-  const load = (signal: AbortSignal): Promise<Results> => {
+  const requests = requestsOf(panel, scope);
+  // By value, because the panel and the scope are new objects in each render.
+  const appearanceJson = JSON.stringify(appearanceOf(panel, scope));
+  const appearance = useMemo((): Appearance => JSON.parse(appearanceJson), [appearanceJson]);
+  const invalid = appearance.overrides?.find(({ regex }) => regex && !compileRegex(regex));
+  const load = async (signal: AbortSignal): Promise<Loaded> => {
     const period = time.period();
-    return Promise.all(
-      queries.map(async ({ expr, legend }) => ({ ...(await evaluate(expr, period, points, signal)), legend })),
+    const results = Promise.all(requests.map((request) => runRequest(request, period, signal)));
+    const marked = requests.filter(({ hasExemplars }) => hasExemplars);
+    const exemplars = Promise.all(marked.map(({ expr }) => queryExemplars(expr, period, signal))).then(
+      (all) => thinOut(all.flat(), period),
+      () => undefined,
     );
+    return { results: await results, exemplars: await exemplars };
   };
-  const key = isDeferred ? null : JSON.stringify([points, queries, time.key]);
+  const key = isDeferred ? null : JSON.stringify([requests, time.key]);
   const query = useQuery(key, time.refreshSeconds, { load });
   return (
     <QueryView query={query}>
-      {(results) => (
+      {(loaded) => (
         <>
-          <Visualization panel={panel} results={results} canZoom={canZoom} />
-          <QueryWarnings results={results} />
+          <Visualization panel={panel} appearance={appearance} isPreview={isPreview} {...loaded} />
+          {invalid && <Warning>An override is ignored, because {invalid.regex} is not a regular expression.</Warning>}
+          <QueryWarnings results={loaded.results} />
         </>
       )}
     </QueryView>
   );
 }
 
-export function PanelView({ panel, scope, tools }: { panel: Panel; scope: Scope; tools?: ReactNode }) {
+interface Props {
+  panel: Panel;
+  scope: Scope;
+  /** The place that the grid has given to the panel. */
+  place?: Position;
+  tools?: ReactNode;
+}
+
+export function PanelView({ panel, scope, place, tools }: Props) {
   const { kind } = panel;
-  const title = interpolateText(panel.title, scope);
+  const title = interpolateText(panel.title, scope) || "Untitled";
   const [parameters] = useQueryParams();
   const [ref, wasSeen] = useNearViewport();
   const expr = interpolateQuery(panel.queries[0]?.expr ?? "", scope);
-  const explore = kind in POINTS && (
+  const explore = (kind === "line" || kind === "heatmap") && (
     <Link href={buildUrl("/explore", { ...timeParams(parameters), expr })} aria-label={`Explore ${title}`}>
       Explore
     </Link>
   );
+  const style = place
+    ? { "--area": `${place.y + 1} / ${place.x + 1} / span ${place.h} / span ${place.w}`, "--rows": place.h }
+    : { gridColumnEnd: `span ${panel.width}` };
+  const allTools = (
+    <>
+      <PanelMarks panel={panel} title={title} scope={scope} />
+      {tools ?? explore}
+    </>
+  );
   return (
-    <div ref={ref} className={`is-${kind}`} style={{ gridColumnEnd: `span ${panel.width}` }}>
-      <Card title={title || "Untitled"} tools={tools ?? explore}>
+    <div
+      ref={ref}
+      className={`is-${kind}`}
+      style={style as CSSProperties}
+      title={place && place.w < 4 ? title : undefined}
+    >
+      <Card title={title} tools={allTools}>
         {kind === "text" ? (
           <p className="text">{interpolateText(panel.text ?? "", scope)}</p>
         ) : (

@@ -1,5 +1,9 @@
 import { write } from "../../api/client";
 import { encodeSegment } from "../../base/url";
+import type { LinkTemplate } from "../../components/chart/exemplars";
+import type { LegendOptions } from "../../components/chart/Legend";
+import type { Reducer } from "../../components/chart/reduce";
+import type { Appearance } from "../../components/chart/style";
 
 /** The node's limit for one panel. */
 export const MAX_QUERIES = 20;
@@ -7,13 +11,33 @@ export const MAX_QUERIES = 20;
 export interface PanelQuery {
   expr: string;
   legend?: string;
+  id?: string;
+  instant?: boolean;
+  min_step?: string;
+  exemplars?: boolean;
 }
 
-export interface Panel {
+/** A place on the grid of 24 columns. */
+export interface Position {
+  x: number;
+  y: number;
+  w: number;
+  h: number;
+}
+
+export interface TableOptions {
+  join?: string[];
+  order?: string[];
+  sort?: string;
+  descending?: boolean;
+}
+
+/** The API's schema `DashboardPanel` describes the fields. */
+export interface Panel extends Appearance {
   title: string;
   /** A `row` groups the panels up to the next row. */
-  kind: "line" | "heatmap" | "stat" | "table" | "text" | "row";
-  /** Width in columns of a 12-column grid. */
+  kind: "line" | "heatmap" | "stat" | "gauge" | "bargauge" | "table" | "text" | "row";
+  /** Width in twelfths, for a panel without a position. */
   width: number;
   unit?: string;
   text?: string;
@@ -21,6 +45,14 @@ export interface Panel {
   collapsed?: boolean;
   /** Name of the variable for whose selected values the panel or row is repeated. */
   repeat?: string;
+  description?: string;
+  position?: Position;
+  notes?: string[];
+  legend?: LegendOptions;
+  reduce?: Reducer;
+  stat?: { show?: "value" | "name" | "value_and_name" | "none"; background?: boolean; sparkline?: boolean };
+  table?: TableOptions;
+  links?: LinkTemplate[];
 }
 
 /** The API's schema `DashboardVariable` describes the fields. */

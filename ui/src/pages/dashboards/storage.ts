@@ -31,7 +31,10 @@ export async function readDashboard(name: string, signal?: AbortSignal): Promise
   } catch (error) {
     const template = Object.hasOwn(TEMPLATES, name) ? TEMPLATES[name] : undefined;
     if (!template || !(error instanceof ApiError) || error.status !== 404) throw error;
-    return { board: { title: template.title, panels: template.panels }, tag: UNSAVED_ETAG };
+    return {
+      board: { title: template.title, panels: template.panels, variables: template.variables },
+      tag: UNSAVED_ETAG,
+    };
   }
 }
 

@@ -81,7 +81,7 @@ async function runQuery(query: string, period: TimeRange, signal?: AbortSignal):
     const [, match, label] = argument.match(/^(?:(.*),)?\s*"?([^,"]*?)"?\s*$/s) ?? [];
     return list(label ?? argument, match);
   }
-  const { series } = await evaluate(name ? argument : query, period, 1, signal, MAX_OPTIONS);
+  const { series } = await evaluate(name ? argument : query, period, 1, signal, { limit: MAX_OPTIONS });
   return series.map(({ labels: { __name__ = "", ...labels }, points: [[time, value] = [0, 0]] }) => {
     const pairs = Object.entries(labels).map(([label, text]) => `${label}="${text}"`);
     return name ? `${__name__}{${pairs.join(", ")}} ${value} ${time * 1000}` : `${__name__}{${pairs.join(",")}}`;

@@ -1,10 +1,11 @@
 import { useState } from "react";
 import { Link, useLocation } from "wouter";
-import { recognizeExporter, resourcePath, type SavedDeclaration, testCheck, validateCheck } from "../../api/checks";
+import { recognizeExporter, type SavedDeclaration, savePath, testCheck, validateCheck } from "../../api/checks";
 import { ApiError, errorMessage, write } from "../../api/client";
 import { useObjects } from "../../api/objects";
 import type { CheckForms, CheckTest, RecognizedExporter } from "../../api/schemas";
 import { usePermissions } from "../../api/session";
+import type { Resource } from "../../api/types";
 import { resourcePage } from "../../base/url";
 import { CheckboxField } from "../../components/fields";
 import { Warning } from "../../components/layout";
@@ -27,6 +28,8 @@ interface Props {
   initial: Draft;
   /** The resource that is being edited. */
   saved?: SavedDeclaration;
+  /** The id of the resource that is being cloned, whose hidden values the clone gets. */
+  original?: string;
   /** True if the form starts empty. */
   isNew?: boolean;
 }
@@ -41,12 +44,14 @@ interface Outcome {
   draft?: Draft;
 }
 
-/** Saves without overwriting anything that the user has not seen, and returns the id. */
-async function save(body: Keys, saved?: SavedDeclaration): Promise<string> {
+/** Saves without overwriting anything that the user has not seen, and returns the id and any warnings. */
+async function save(body: Keys, saved?: SavedDeclaration, original?: string) {
   const { id } = saved ?? (await validateCheck(body));
   try {
-    await write("PUT", resourcePath(id), body, saved ? { "if-match": saved.etag } : { "if-none-match": "*" });
-    return id;
+    const condition = saved ? { "if-match": saved.etag } : { "if-none-match": "*" };
+    const response = await write("PUT", savePath(id, original), body, condition);
+    const { problems }: Resource = await response.json();
+    return { id, warnings: problems.map(({ detail }) => `Warning: ${detail}`) };
   } catch (error) {
     const isTaken = !saved && error instanceof ApiError && [409, 412].includes(error.status);
     if (!isTaken) throw error;
@@ -80,7 +85,7 @@ function SecretScope(props: { value: string; onChange: (scope: string) => void }
   return <SelectorField {...props} label="Team that owns the secret" hint={hint} required={!canConfigure} />;
 }
 
-export function CheckEditor({ forms, initial, saved, isNew = false }: Props) {
+export function CheckEditor({ forms, initial, saved, original, isNew = false }: Props) {
   const editor = useDraft(initial, isNew);
   const [last, setLast] = useState<Outcome>({});
   const [scope, setScope] = useState("");
@@ -109,9 +114,11 @@ export function CheckEditor({ forms, initial, saved, isNew = false }: Props) {
       navigate("/scrape-jobs");
       return {};
     }
-    const id = await withStoredSecret(sent, { scope, isSaving: true }, (ready) => save(bodyOf(ready), saved));
+    const { id, warnings } = await withStoredSecret(sent, { scope, isSaving: true }, (ready) =>
+      save(bodyOf(ready), saved, original),
+    );
     cacheName(id, String(sent.resource.name));
-    showToast({ text: `${saved ? "Saved" : "Added"} ${sent.resource.name}.` });
+    showToast({ text: [`${saved ? "Saved" : "Added"} ${sent.resource.name}.`, ...warnings].join(" ") });
     navigate(resourcePage(id));
     return {};
   };

@@ -51,11 +51,11 @@ export default function Editor({ id }: { id?: string }) {
         {({ forms, saved, place }) => {
           if (!saved) return <CheckEditor isNew forms={forms} initial={emptyDraft(forms, parameters.get("kind"))} />;
           const draft = toDraft(saved.declaration);
-          if (!id) return <CheckEditor forms={forms} initial={cloneOf(draft)} />;
+          if (!id) return <CheckEditor forms={forms} initial={cloneOf(draft)} original={saved.id} />;
           if (!place) return <CheckEditor forms={forms} initial={draft} saved={saved} />;
           return (
             <Empty
-              title="This resource is read-only"
+              title="This check is read-only"
               action={
                 <Link className="button" href={resourcePage(id)}>
                   View it

@@ -4,9 +4,11 @@ import { useEffect, useMemo, useRef } from "react";
 import { machineKey, ROLE_NAMES } from "../../api/machines";
 import type { Machine } from "../../api/types";
 import { capitalize } from "../../base/format";
+import { readable } from "../../base/sentences";
 import { HealthIcon, MachineLink } from "../../components/health";
 import { Badge } from "../../components/layout";
 import { useFreezeOnHover } from "../../components/useFreezeOnHover";
+import { withCode } from "../../components/withCode";
 import { moveBetweenRows } from "../resources/Rows";
 import { type Order, type SortKey, USAGES, type Usage } from "./order";
 import { UsageMeter } from "./UsageMeter";
@@ -62,7 +64,7 @@ function Cells({ machine }: { machine: Machine }) {
       </td>
       <td className="status">
         <div>{capitalize(health)}</div>
-        {problem && <small title={problem}>{problem}</small>}
+        {problem && <small title={readable(problem)}>{withCode(problem)}</small>}
       </td>
       {USAGE_KEYS.map((usage) => (
         <td key={usage} className="usage">

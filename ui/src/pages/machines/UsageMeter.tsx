@@ -1,6 +1,7 @@
 import type { Machine } from "../../api/types";
 import { UsageBar } from "../../components/analysis/parts";
 import { USAGES, type Usage } from "./order";
+import "../../styles/machines.css";
 
 /** A machine's CPU, memory or disk usage. The bar has a colour only while a fault says that the usage is too high. */
 export function UsageMeter({ machine, usage }: { machine: Machine; usage: Usage }) {

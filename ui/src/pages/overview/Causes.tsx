@@ -2,6 +2,7 @@ import { Link } from "wouter";
 import type { Cause, Incident, Situation } from "../../api/types";
 import { useQuery } from "../../api/useQuery";
 import { count, number, typeName } from "../../base/format";
+import { readable } from "../../base/sentences";
 import { useShortcut } from "../../base/shortcuts";
 import { buildUrl, machinePage, resourcePage } from "../../base/url";
 import { Age, HealthIcon } from "../../components/health";
@@ -9,6 +10,7 @@ import { useIncidentActions } from "../../components/incidentActions";
 import { describeMute, withholding } from "../../components/mute/Muted";
 import { useResourceNames } from "../../components/ResourceName";
 import { useFreezeOnHover } from "../../components/useFreezeOnHover";
+import { withCode } from "../../components/withCode";
 import { filterForLabel, labelFilterUrl } from "../../live/search";
 
 const key = (cause: Cause) => `${cause.resource_type ?? cause.incidents[0]} ${cause.subject}`;
@@ -28,9 +30,9 @@ type Delay = Pick<Incident, "not_notified" | "is_notification_pending">;
 
 function NotificationStatus({ cause, delay }: { cause: Cause; delay?: Delay }) {
   const { acknowledged_by: owner, notified, team, incidents } = cause;
-  const why = delay?.not_notified;
+  const why = delay?.not_notified && readable(delay.not_notified);
   const reason = delay?.is_notification_pending ? why : why && `Not notified: ${why}`;
-  const notification = notified.length > 0 ? `Notified ${notified.join(", ")}` : (reason ?? "No one notified");
+  const notification = notified.length > 0 ? `Notified ${notified.join(", ")}` : reason || "No one notified";
   const muted = withholding(cause.muted);
   const status = owner
     ? `Acknowledged by ${owner}`
@@ -38,9 +40,10 @@ function NotificationStatus({ cause, delay }: { cause: Cause; delay?: Delay }) {
       ? `${notification}; team ${team}`
       : notification;
   const text = muted ? describeMute(muted) : status;
-  if (incidents.length === 0) return <span title={muted?.text}>{text}</span>;
+  const details = muted ? readable(muted.text) : undefined;
+  if (incidents.length === 0) return <span title={details}>{text}</span>;
   return (
-    <Link href={incidents.length === 1 ? `/incidents/${incidents[0]}` : "/alerts"} title={muted?.text ?? text}>
+    <Link href={incidents.length === 1 ? `/incidents/${incidents[0]}` : "/alerts"} title={details ?? text}>
       {text}
     </Link>
   );
@@ -72,7 +75,7 @@ function CauseRow({
         <Subject cause={cause} name={name} />
       </span>
       <span className="reason">
-        <span title={cause.reason}>{isOver ? "Resolved or changed." : cause.reason}</span>
+        <span title={readable(cause.reason)}>{isOver ? "Resolved or changed." : withCode(cause.reason)}</span>
         {followers > 0 && (
           <Link href={incidents.length === 1 ? `/incidents/${incidents[0]}` : buildUrl("/topology", { root })}>
             {affected}

@@ -3,6 +3,7 @@ import { Link } from "wouter";
 import { type Counts, HEALTH_STATUSES, type Situation, total } from "../../api/types";
 import { now } from "../../base/clock";
 import { count, formatDuration, number, percent, timeOfDay } from "../../base/format";
+import { readable } from "../../base/sentences";
 import { useStore } from "../../base/store";
 import { buildUrl } from "../../base/url";
 import { Age, HealthIcon, HealthLabel, MachineLink, ResourceLink } from "../../components/health";
@@ -102,7 +103,7 @@ function RecentChanges({ situation, byView }: { situation: Situation; byView: Ma
         {rows.map(({ at, resource_id: id, health_status: health, reason }) => {
           const machine = byView.get(id);
           return (
-            <li key={`${id} ${at} ${health}`} title={machine ? `${id}: ${reason}` : reason}>
+            <li key={`${id} ${at} ${health}`} title={readable(machine ? `${id}: ${reason}` : reason)}>
               {machine ? (
                 <MachineLink machine={machine} health={health} />
               ) : (

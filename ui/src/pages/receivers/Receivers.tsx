@@ -8,6 +8,7 @@ import { Menu } from "../../components/Menu";
 import { Owner } from "../../components/objects/Owner";
 import { useObjectActions } from "../../components/objects/useObjectActions";
 import { SendTestButton } from "../../components/SendTestButton";
+import { withCode } from "../../components/withCode";
 import { MatcherBadges } from "../alerts/labels";
 import { kindName, RECEIVERS, receiverMatchers } from "./model";
 import { ReceiverDialog } from "./ReceiverDialog";
@@ -20,7 +21,7 @@ function LastDelivery({ receiver: { last_error: error, last_success: at } }: { r
   if (error)
     return (
       <span className="danger">
-        <b>Failed:</b> {error}
+        <b>Failed:</b> {withCode(error)}
       </span>
     );
   return at ? (

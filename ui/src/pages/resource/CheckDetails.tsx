@@ -75,9 +75,11 @@ function TableCard({ table }: { table: DetailsTable }) {
       },
     }),
   );
+  // This column only links a row to its charts.
+  const shown = columns.filter((_, index) => table.columns[index]?.name !== "metric");
   return (
     <Card title={table.title}>
-      <Table rows={[...table.rows.keys()]} columns={columns} id={(row) => row} />
+      <Table rows={[...table.rows.keys()]} columns={shown} id={(row) => row} />
     </Card>
   );
 }

@@ -1,4 +1,5 @@
 import { useState } from "react";
+import { nounOf } from "../../api/checks";
 import { get, INFRASTRUCTURE } from "../../api/client";
 import type { Event } from "../../api/schemas";
 import type { Resource } from "../../api/types";
@@ -7,6 +8,7 @@ import { capitalize, formatTimestamp } from "../../base/format";
 import { encodeSegment } from "../../base/url";
 import { HealthLabel } from "../../components/health";
 import { Card, Dialog, QueryView, StatList, Table } from "../../components/layout";
+import { withCode } from "../../components/withCode";
 import { describeEndings } from "./faults";
 
 /** The OpenAPI document leaves `decided_from` untyped, because its shape changes with the health rules. */
@@ -16,8 +18,8 @@ type ResourceEvent = Event & {
 
 const MAX_EVENTS = 20;
 
-function describe({ type, data: { infrastructure_status: status, reason_code } }: ResourceEvent): string {
-  if (type.endsWith("declared.v1")) return "Resource created.";
+function describe({ type, data: { infrastructure_status: status, reason_code } }: ResourceEvent, noun: string): string {
+  if (type.endsWith("declared.v1")) return `${capitalize(noun)} added.`;
   if (type.endsWith("changed.v1")) return "Configuration changed.";
   if (reason_code === "paused") return "Paused.";
   return status.reason || (status.previous_status ? `Previously ${status.previous_status.toLowerCase()}.` : "");
@@ -57,9 +59,10 @@ export function Events({ resource }: { resource: Resource }) {
     refetchOn: resource.sequence,
     load: (signal) => get(`${path}&after=${Math.max(0, resource.sequence - MAX_EVENTS)}`, signal),
   });
+  const noun = nounOf(resource);
   const eventCell = (event: ResourceEvent) => (
     <>
-      {describe(event)}{" "}
+      {withCode(describe(event, noun))}{" "}
       {event.data.decided_from && (
         <button type="button" className="plain" onClick={() => setOpen(event)}>
           Details

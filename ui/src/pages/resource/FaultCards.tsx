@@ -11,6 +11,7 @@ import { AdjustButton } from "../../components/adjustments/AdjustButton";
 import { ConfirmDialog } from "../../components/ConfirmDialog";
 import { Age, HealthLabel, ResourceLink } from "../../components/health";
 import { Card, type Column, Table } from "../../components/layout";
+import { withCode } from "../../components/withCode";
 import { addsToReason, ENDINGS, faultName, faultsOf, valueAndLimit } from "./faults";
 
 function Identity({ code, subject }: Pick<Fault, "code" | "subject">) {
@@ -24,7 +25,7 @@ function Identity({ code, subject }: Pick<Fault, "code" | "subject">) {
 function Description({ text, measured }: Fault) {
   return (
     <>
-      {text}
+      {withCode(text)}
       {!measured && (
         <div className="muted">
           No longer measured. It ends within a day, unless the resource is down or not being checked.
@@ -104,7 +105,7 @@ const ENDED_COLUMNS: Column<EndedFault>[] = [
   { name: "Ended", cell: ({ ended_at }) => formatTimestamp(ended_at) },
   { name: "How", cell: ({ ending }) => ENDINGS[ending] },
   { name: "Fault", cell: Identity },
-  { name: "Last state", kind: "wide", cell: ({ text }) => text },
+  { name: "Last state", kind: "wide", cell: ({ text }) => withCode(text) },
   {
     name: "Duration",
     kind: "number",

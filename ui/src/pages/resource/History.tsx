@@ -7,6 +7,7 @@ import { usePermissions } from "../../api/session";
 import type { Limit, Resource } from "../../api/types";
 import { useQuery } from "../../api/useQuery";
 import { formatDuration, parseDuration, percent, unitOf } from "../../base/format";
+import { hasPathItem, metricTitle } from "../../base/titles";
 import { buildUrl, encodeSegment, useQueryParams } from "../../base/url";
 import { adjusting } from "../../components/adjustments/AdjustButton";
 import { chartLimits, limitFor } from "../../components/adjustments/values";
@@ -18,7 +19,6 @@ import type { Line } from "../../components/lines";
 import { MissingSamples } from "../../components/Result";
 import { timeParams, useTimeRange } from "../../components/timeRange";
 import { Codes } from "./Codes";
-import { metricTitle } from "./columns";
 import { MetricChart } from "./MetricChart";
 import { fitPeriod } from "./periods";
 import { ThresholdDialog } from "./ThresholdDialog";
@@ -27,6 +27,7 @@ import { ThresholdDialog } from "./ThresholdDialog";
 const INITIAL_CHARTS = 6;
 const PRIMARY_METRICS =
   /^((cpu|memory|disk)_usage_percent|network_io_bytes_per_sec|load1|duration_ms|rtt_avg_ms|status_code|matches)$/;
+const USAGE_METRICS = /^(cpu_[a-z]+|[a-z]+_usage)_percent(:|$)/;
 const CODE_METRICS = /^[^:]*(status|exit)_code(:|$)/;
 
 interface MetricHistory {
@@ -46,6 +47,12 @@ interface MetricProps {
   limits: Limit[];
 }
 
+/** Rounds a usage to hundredths of a percent, so that the chart of an idle resource does not magnify noise. */
+function pointsOf(name: string, { series }: MetricHistory): [number, number][] {
+  const points = series[name] ?? [];
+  return USAGE_METRICS.test(name) ? points.map(([time, value]) => [time, Math.round(value * 100) / 100]) : points;
+}
+
 function Metric({ name, title, resource, measured, period, anomalies, limits }: MetricProps) {
   const [{ canWrite }, [isOpen, setOpen]] = [usePermissions(), useState(false)];
   const interval = (parseDuration(resource.interval) ?? 0) / 1000;
@@ -53,10 +60,11 @@ function Metric({ name, title, resource, measured, period, anomalies, limits }: 
   // change, so there a missing status code means that no response arrived.
   const isEveryCheck = name === "status_code" && "http" in resource.check;
   const maxGap = Math.max(isEveryCheck ? 1.9 * interval : Math.max(200, 3 * interval), 1.5 * measured.step);
-  // The legend has the metric's name, which thresholds and queries need.
+  // The legend has the metric's name, which thresholds and queries need. The title has the path of a file system.
+  const legend = hasPathItem(name) ? name.slice(0, name.indexOf(":")) : name;
   const lines: [Line] = useMemo(
-    () => [{ name, points: measured.series[name] ?? [], maxGap }],
-    [name, measured, maxGap],
+    () => [{ name: legend, points: pointsOf(name, measured), maxGap, style: { fill: 12 } }],
+    [name, legend, measured, maxGap],
   );
   // A check that gets no response has no code, so the last code does not extend to the present.
   const codesEnd = name in resource.metrics.extra ? period.to : (lines[0].points.at(-1)?.[0] ?? 0) * 1000;
@@ -76,7 +84,7 @@ function Metric({ name, title, resource, measured, period, anomalies, limits }: 
       ) : (
         <MetricChart
           {...chart}
-          height={130}
+          height={200}
           limits={chartLimits(limits, name)}
           {...{ id: resource.resource_id, metric: name, anomalies }}
         />

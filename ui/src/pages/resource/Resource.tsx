@@ -1,5 +1,6 @@
 import { Link } from "wouter";
 import { useLimits } from "../../api/adjustments";
+import { nounOf } from "../../api/checks";
 import { INFRASTRUCTURE } from "../../api/client";
 import { isPaused, readableReason } from "../../api/maintenance";
 import type { Impact as ImpactData, ResourceDetails } from "../../api/schemas";
@@ -16,6 +17,7 @@ import { CheckActions } from "../../components/CheckActions";
 import { Age, HealthIcon, HealthLabel, ResourceLink } from "../../components/health";
 import { Card, Empty, Heading, Hint, QueryView, StatList, Warning } from "../../components/layout";
 import { TimeRangePicker } from "../../components/timeRange";
+import { withCode } from "../../components/withCode";
 import { nameLookup } from "../../live/names";
 import { labelFilterUrl } from "../../live/search";
 import { Mutes } from "../mute/Mutes";
@@ -80,7 +82,8 @@ function Summary({ resource, upstream }: { resource: ResourceData; upstream?: st
             "Health",
             <HealthLabel key="" health={health} text={isPaused(resource) ? "Paused" : undefined} />,
             <>
-              {readableReason(resource)} {plainFault && <AdjustButton isPlain fault={{ id, code: plainFault.code }} />}
+              {withCode(readableReason(resource))}{" "}
+              {plainFault && <AdjustButton isPlain fault={{ id, code: plainFault.code }} />}
               {about !== id && (
                 <span className="with-icon">
                   Caused by {about === upstream && "its upstream"} <ResourceLink id={about} />
@@ -106,7 +109,7 @@ function Summary({ resource, upstream }: { resource: ResourceData; upstream?: st
       {resource.pending?.map(({ health_status, at, reason }) => (
         <p key={reason + health_status}>
           Pending: becomes <b>{health_status.toLowerCase()}</b> at {timeOfDay(at, now())} if this condition persists:{" "}
-          {reason}
+          {withCode(reason)}
         </p>
       ))}
       {resource.not_monitored && (
@@ -114,7 +117,7 @@ function Summary({ resource, upstream }: { resource: ResourceData; upstream?: st
           <b>Not monitored</b>
           <ul aria-label="Not monitored">
             {resource.not_monitored.map((part) => (
-              <li key={part}>{part}</li>
+              <li key={part}>{withCode(part)}</li>
             ))}
           </ul>
         </div>
@@ -196,7 +199,7 @@ function Details({ resource }: { resource: ResourceData }) {
       </div>
       {resource.stale_since && (
         <Warning>
-          This data is stale: the resource's shard has not processed updates since{" "}
+          This data is stale: the cluster has not processed updates of this {nounOf(resource)} since{" "}
           {timeOfDay(resource.stale_since, now())}.
         </Warning>
       )}

@@ -7,7 +7,10 @@ import { capitalize, formatDuration, formatValue, percent, typeName } from "../.
 import { HealthTimeline } from "../../components/HealthTimeline";
 import { Age, MachineLink, ResourceLink } from "../../components/health";
 import { Badge } from "../../components/layout";
+import { withCode } from "../../components/withCode";
 import type { Row } from "../../live/fleet";
+import { USAGES, type Usage } from "../machines/order";
+import { UsageMeter } from "../machines/UsageMeter";
 import type { RecentRows } from "./useRecent";
 
 const MAX_LABELS = 2;
@@ -16,13 +19,15 @@ interface Props {
   row: Row;
   /** Set if the row stands for a machine, whose worst view it is. */
   machine?: Machine;
+  /** The machine whose CPU, memory and disk the row shows. */
+  host?: Machine;
   isDeleted: boolean;
 }
 
 export function HeaderCells({ history }: { history?: RecentRows }) {
   const titles = {
     subject: "Name",
-    target: "Target",
+    target: "Target or usage",
     labels: "Labels",
     status: "Status",
     recent: `Last ${history ? formatDuration(history.period.to - history.period.from) : "1 h"}`,
@@ -47,7 +52,7 @@ function Status({ row }: { row: Row }) {
           for <Age since={row.health_since} />
         </span>
       </div>
-      {row.reason && <small title={row.reason}>{reason}</small>}
+      {row.reason && <small title={readableReason(row)}>{withCode(reason)}</small>}
     </>
   );
 }
@@ -72,7 +77,22 @@ function Subject({ row, machine, isDeleted }: Props) {
   );
 }
 
-export function Cells({ row, machine, isDeleted, history }: Props & { history?: RecentRows }) {
+function Target({ row, host }: Pick<Props, "row" | "host">) {
+  const usages = Object.keys(USAGES) as Usage[];
+  if (!host || usages.every((usage) => typeof host[USAGES[usage].metric] !== "number")) return row.target;
+  return (
+    <span className="usages">
+      {usages.map((usage) => (
+        <span key={usage}>
+          <small>{USAGES[usage].name}</small>
+          <UsageMeter machine={host} usage={usage} />
+        </span>
+      ))}
+    </span>
+  );
+}
+
+export function Cells({ row, machine, host, isDeleted, history }: Props & { history?: RecentRows }) {
   const recent = history?.byId.get(row.resource_id);
   const labels = Object.entries(row.labels).map((pair) => pair.join("="));
   return (
@@ -81,7 +101,7 @@ export function Cells({ row, machine, isDeleted, history }: Props & { history?: 
         <Subject row={row} machine={machine} isDeleted={isDeleted} />
       </td>
       <td className="target" title={row.target}>
-        {row.target}
+        <Target row={row} host={host} />
       </td>
       <td className="labels" title={labels.join("\n")}>
         {labels.slice(0, MAX_LABELS).map((label) => (

@@ -78,6 +78,10 @@ export function ResourceList({ cluster }: { cluster?: string }) {
   const { rows, counts } = useMemo(() => search(fleet.rows, new URLSearchParams(queryKey)), [fleet, queryKey]);
   const machines = useMachines();
   const byMachine = useMemo(() => foldViews(rows, machines.byView), [rows, machines.byView]);
+  const hosts = useMemo(
+    () => new Map(machines.data?.all.flatMap((machine) => machine.views.map(({ id }) => [id, machine] as const))),
+    [machines.data],
+  );
   const unfolded = useMemo(() => ({ rows, folded: new Map() }), [rows]);
   const showsViews = parameters.get("views") === "each";
   const types = useMemo(() => {
@@ -148,6 +152,7 @@ export function ResourceList({ cluster }: { cluster?: string }) {
         <Rows
           list={showsViews ? unfolded : byMachine}
           byId={fleet.byId}
+          hosts={hosts}
           queryKey={queryKey}
           selected={selected}
           onSelect={canWrite ? setSelected : undefined}

@@ -1,5 +1,6 @@
 import { useVirtualizer } from "@tanstack/react-virtual";
 import { type KeyboardEvent, useEffect, useMemo, useRef } from "react";
+import type { Machine } from "../../api/types";
 import { number } from "../../base/format";
 import { useFreezeOnHover } from "../../components/useFreezeOnHover";
 import type { Row } from "../../live/fleet";
@@ -13,6 +14,8 @@ const MAX_SELECTED = 10_000;
 interface Props {
   list: FoldedList<Row>;
   byId: ReadonlyMap<string, Row>;
+  /** The machines by the id of each view. */
+  hosts: ReadonlyMap<string, Machine>;
   /** Changes whenever the filters change. */
   queryKey: string;
   selected: ReadonlySet<string>;
@@ -30,7 +33,7 @@ export function moveBetweenRows(event: KeyboardEvent): void {
 }
 
 /** A virtualized table that renders only the visible rows. */
-export function Rows({ list, byId, queryKey, selected, onSelect }: Props) {
+export function Rows({ list, byId, hosts, queryKey, selected, onSelect }: Props) {
   const { shown, release, pointer } = useFreezeOnHover(list, queryKey);
   const { rows, folded } = shown;
   const fresh = list.rows;
@@ -107,7 +110,7 @@ export function Rows({ list, byId, queryKey, selected, onSelect }: Props) {
                       />
                     </td>
                   )}
-                  <Cells row={row ?? held} machine={machine} isDeleted={!row} history={history} />
+                  <Cells row={row ?? held} machine={machine} host={hosts.get(id)} isDeleted={!row} history={history} />
                 </tr>
               );
             })}

@@ -95,7 +95,7 @@ export function PageForm({ object, close }: EditorProps<PageSettings>) {
         <SelectorField
           label="Add all resources with these labels"
           name="selector"
-          hint="Each is shown under its label public_name, or else its name."
+          hint="Each is shown under its label public_name, or else its name. To name one that you cannot label, add it above."
           placeholder="public=yes"
           defaultValue={object?.selector}
         />

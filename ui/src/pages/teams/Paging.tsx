@@ -14,7 +14,7 @@ import { describeDelay, names, summarize } from "./onCall";
 
 function Steps({ steps }: { steps: OnCallStep[] }) {
   const rows = steps.map((step, index) => ({ ...step, number: index + 1 }));
-  const nextShift = ({ next }: OnCallStep) => (next ? `${names(next.who)}, from ${formatHandover(next.from)}` : "–");
+  const nextShift = ({ next }: OnCallStep) => next && `${names(next.who)}, from ${formatHandover(next.from)}`;
   return (
     <>
       <Table

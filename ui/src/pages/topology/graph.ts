@@ -2,6 +2,7 @@
 // size fits on screen.
 
 import { type DiscoveredDependency, HEALTH_STATUSES, type Health, type ListedResource } from "../../api/types";
+import { distinctName } from "../../base/format";
 
 /**
  * Larger groups of siblings with the same type and health collapse into one box. The second limit applies if they or
@@ -99,7 +100,7 @@ export function layoutGraph(
       key,
       health: row.health_status,
       type: row.resource_type,
-      name: row.name,
+      name: distinctName(row.resource_id, row.name),
       parents: [],
       discovered: [],
       column: 0,

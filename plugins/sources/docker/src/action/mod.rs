@@ -182,7 +182,8 @@ impl Action {
 
     fn evidence(&self, call: &Call, plan: &Plan, found: &Details) -> Option<String> {
         let started_at = found.state.started_at.filter(|at| json!(at) != plan.state["started_at"]);
-        let started = started_at.map(|at| format!("the container was started at {at}"));
+        let started =
+            started_at.map(|at| format!("the container was started at {}", at.readable()));
         match self.operation {
             // A start through the API resets the count, whereas a restart policy increases it.
             Operation::Start | Operation::Restart => started.filter(|_| found.restart_count == 0),

@@ -43,6 +43,19 @@ fn a_dismissed_fault_that_returns_and_recovers_has_recovered() {
     assert!(ending.starts_with("db is back up"), "{ending}");
 }
 
+#[test]
+fn a_resource_that_was_never_down_is_not_back_up() {
+    let mut sim = one_chat();
+    sim.edit("job", check("push", json!({}), RunsOn::Reported(Millis::from_secs(86_400))));
+    let failed = model::Outcome::critical("exit code 1");
+    sim.input("job", &Input::Observed(failed, Metrics::default()));
+    sim.run(60);
+    sim.input("job", &Input::Observed(model::Outcome::passed(), Metrics::default()));
+    let sent = sim.run(400);
+    let [ending] = endings(&sent)[..] else { panic!("{sent:?}") };
+    assert!(ending.starts_with("job is healthy again"), "{ending}");
+}
+
 fn report(sim: &mut Simulation, codes: &[&str]) {
     let faults = codes.iter().map(|code| Fault::new(code, *code).critical(Millis(0))).collect();
     sim.input("db", &Input::Seen(SourceObservation { faults, ..SourceObservation::default() }));

@@ -157,6 +157,26 @@ fn a_shift_of_a_user_who_may_not_read_the_alert_escalates_at_once() {
 }
 
 #[test]
+fn an_explanation_names_each_user_who_cannot_be_paged_and_promises_them_no_page() {
+    for first in ["user:ann", "user:eve"] {
+        let steps = json!([{"notify": first}, {"after": "1h", "notify": "user:gone"}]);
+        let mut sim = shop(&json!({"steps": steps}), &["user:ann"]);
+        sim.set("db", Critical);
+        sim.lines(5);
+        // A reader restores the stored state, as a new leader does.
+        sim.fail_over();
+
+        let explained = sim.dispatcher.explain("host:db", &sim.settings.dispatch, sim.now.wall);
+        let reasons = explained[0].reasons.join("\n");
+        assert!(reasons.contains("sends it to the escalation of the team shop"), "{reasons}");
+        assert!(reasons.contains("user:gone cannot be paged"), "{reasons}");
+        assert_eq!(reasons.contains("user:eve cannot be paged"), first == "user:eve", "{reasons}");
+        assert!(!reasons.contains("unless it is acknowledged"), "{reasons}");
+        assert!(first == "user:ann" || !reasons.contains("the group is new"), "{reasons}");
+    }
+}
+
+#[test]
 fn steps_whose_users_cannot_be_paged_end_at_the_default_receiver_or_are_reported() {
     for steps in [
         json!([{"notify": "user:eve"}]),
