@@ -51,7 +51,7 @@ pub(crate) fn routes(routes: &mut Routes) {
 #[utoipa::path(
     get, path = "/api/v1/machines/{name}", tag = "resources", operation_id = "getMachine",
     params(
-        ("name" = String, Path, description = "The machine's name, or the id of one of its views", min_length = 1, max_length = 200),
+        ("name" = String, Path, description = "The machine's name, or the id of one of its views", min_length = 1, max_length = 200, pattern = "^[^\\x00-\\x1F\\x7F-\\x9F]+$"),
         ("consistency" = Option<String>, Query, description = "`linearizable` (the default) or `stale`", pattern = "^(linearizable|stale)$"),
     ),
     responses((status = 200, description = "The machine", body = MachineView))

@@ -45,7 +45,7 @@ struct Situation {
 #[utoipa::path(
     put, path = "/api/v1/machines/{name}/views/{id}", tag = "resources", operation_id = "joinMachine",
     params(
-        ("name" = String, Path, description = "The machine's name, or the id of one of its views", min_length = 1, max_length = 200),
+        ("name" = String, Path, description = "The machine's name, or the id of one of its views", min_length = 1, max_length = 200, pattern = "^[^\\x00-\\x1F\\x7F-\\x9F]+$"),
         ("id" = String, Path, description = "Resource id", max_length = 200, pattern = "^[A-Za-z0-9._:@-]{1,200}$"),
     ),
     responses(
@@ -78,7 +78,7 @@ pub(crate) async fn join_machine(
 #[utoipa::path(
     delete, path = "/api/v1/machines/{name}/views/{id}", tag = "resources", operation_id = "separateView",
     params(
-        ("name" = String, Path, description = "The machine's name, or the id of one of its views", min_length = 1, max_length = 200),
+        ("name" = String, Path, description = "The machine's name, or the id of one of its views", min_length = 1, max_length = 200, pattern = "^[^\\x00-\\x1F\\x7F-\\x9F]+$"),
         ("id" = String, Path, description = "Resource id", max_length = 200, pattern = "^[A-Za-z0-9._:@-]{1,200}$"),
     ),
     responses(

@@ -111,7 +111,7 @@ pub struct Panel {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<String>,
     /// Appearance of all series.
-    #[schema(required = false)]
+    #[schema(value_type = Option<Style>)]
     #[serde(skip_serializing_if = "Style::is_empty")]
     pub style: Style,
     /// Appearance of some series. They apply after `style`, in order.
