@@ -60,11 +60,11 @@ chaos-mutants: ## Verify that every seeded bug is detected, and report the scena
 soak: ## Inject a fault into three nodes every minute for an hour; checks uptime, pages, the Pulsar topic and memory; MINUTES=90
 	@MINUTES='$(MINUTES)' SEED='$(SEED)' ARGS='$(ARGS)' scripts/chaos soak
 
-bench: ## Run paired benchmarks against other systems (not part of CI); ONLY=13 selects one; ARGS='--pairs 3 --quick'
+bench: ## Run the headline benchmarks and write their tables (not part of CI); ONLY=checks runs one; ARGS='--pairs 1 --quick'
 	@scripts/bench $(if $(ONLY),--only $(ONLY)) $(ARGS)
 
-profile: ## Profile the write path and generate a flame graph
-	@scripts/profile
+profile: ## Generate a flame graph of the nodes in a benchmark; ONLY=nodes selects it
+	@scripts/profile $(or $(ONLY),nodes) $(ARGS)
 
 fix: ## Apply formatting and lint fixes, and update generated files
 	@scripts/fix

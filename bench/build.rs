@@ -1,6 +1,7 @@
-//! Generates the gRPC clients and the service that the benchmarks use from `proto/`.
+//! Generates the gRPC clients for etcd from `proto/`.
 
 fn main() -> std::io::Result<()> {
     tonic_prost_build::configure()
-        .compile_protos(&["proto/writes.proto", "proto/etcd.proto"], &["proto"])
+        .build_server(false)
+        .compile_protos(&["proto/etcd.proto"], &["proto"])
 }

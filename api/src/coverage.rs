@@ -2,12 +2,14 @@
 
 pub(crate) mod missed;
 
+use std::collections::BTreeMap;
+
 use api_types::coverage::CoverageView;
 use axum::{
     Json,
     response::{IntoResponse, Response},
 };
-use model::{Millis, ResourceId, access::AccessRight::Read};
+use model::{Millis, ResourceId, access::AccessRight::Read, coverage::Coverage};
 use raft::{Consistency, CoverageReport};
 use utoipa_axum::routes;
 
@@ -43,12 +45,12 @@ pub(crate) fn coverage_view(report: CoverageReport) -> CoverageView {
         expected: coverage.expected,
         ok: coverage.ok,
         failed: coverage.failed,
-        missed: coverage
-            .missed
-            .iter()
-            .map(|(reason, n)| (reason.as_str().to_owned(), *n))
-            .collect(),
+        missed: missed_by_reason(&coverage),
     }
+}
+
+fn missed_by_reason(coverage: &Coverage) -> BTreeMap<String, u64> {
+    coverage.missed.iter().map(|(reason, n)| (reason.as_str().to_owned(), *n)).collect()
 }
 
 /// Counts passed, failed and missed scheduled checks, for one resource or for all.
@@ -92,7 +94,7 @@ pub(crate) async fn compute_report(
         (None, Some(id)) => Err(not_found(&id).with_headers(stamp.headers())),
         (None, None) => {
             let to = api.shards().now();
-            let coverage = model::coverage::Coverage::default();
+            let coverage = Coverage::default();
             Ok((stamp, CoverageReport { from: to.minus(since), to, coverage }))
         }
     }
@@ -108,9 +110,7 @@ fn parse_period(text: &str) -> Result<Millis, String> {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
-
-    use model::{Miss, WallTime, coverage::Coverage};
+    use model::{Miss, WallTime};
     use serde_json::json;
 
     use super::*;

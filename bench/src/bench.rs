@@ -6,39 +6,42 @@ use crate::{plan::Plan, report::Outcome};
 
 mod agent;
 mod agents;
-mod analysis;
 mod checks;
-mod clouds;
-mod events;
 mod failover;
-mod flood;
+mod followers;
 mod http;
-mod idle;
 mod ingest;
 mod kubernetes;
 mod latency;
 mod logs;
-mod memory;
+mod mass_failure;
 mod ours;
-mod peer_cluster;
 mod postgres;
 mod promql;
-mod queries;
 mod restart;
 mod retention;
-mod rules;
 mod scrape;
-mod sinks;
 mod snmp;
-mod subscribers;
 mod topic;
 mod viewers;
-mod writes;
 
-pub use writes::{
-    serve::{Serve, serve},
-    standalone::{LoadWritesArgs, load_writes},
-};
+/// The benchmarks that run by default, and that have a generated table in the manual.
+pub const HEADLINE: [&str; 11] = [
+    "small",
+    "checks",
+    "scrape",
+    "ingest",
+    "promql",
+    "published",
+    "mass-failure",
+    "nodes",
+    "failover",
+    "large",
+    "followers",
+];
+
+/// One pair of these takes minutes. With three, the headline benchmarks would take far more than an hour.
+const LONGEST: [&str; 4] = ["scrape", "failover", "large", "followers"];
 
 /// One benchmark.
 #[derive(Clone, Copy)]
@@ -53,47 +56,44 @@ pub struct Bench {
     pub run: for<'a> fn(&'a Plan) -> LocalBoxFuture<'a, anyhow::Result<Outcome>>,
 }
 
+impl Bench {
+    /// Returns the number of pairs to run unless the user chooses one.
+    #[must_use]
+    pub fn default_pairs(&self) -> usize {
+        if LONGEST.contains(&self.name) { 1 } else { 3 }
+    }
+
+    /// Returns the name of the file with its JSON results.
+    #[must_use]
+    pub fn file_name(&self) -> String {
+        format!("{}-{}.json", self.number, self.name)
+    }
+}
+
 /// Returns all benchmarks, ordered by number.
 #[must_use]
 pub fn all() -> Vec<Bench> {
     vec![
-        latency::BENCH,
-        latency::three::BENCH,
         latency::published::BENCH,
         ingest::BENCH,
         promql::BENCH,
         checks::BENCH,
-        memory::BENCH,
-        memory::followers::BENCH,
-        queries::BENCH,
-        subscribers::BENCH,
+        followers::BENCH,
         failover::BENCH,
         restart::BENCH,
         kubernetes::BENCH,
-        writes::BENCH,
-        writes::three::BENCH,
-        events::BENCH,
-        clouds::BENCH,
-        rules::BENCH,
-        idle::BENCH,
-        flood::BENCH,
         postgres::BENCH,
         agent::BENCH,
         agents::BENCH,
         snmp::BENCH,
-        analysis::BENCH,
-        sinks::BENCH,
         checks::small::BENCH,
         scrape::BENCH,
         retention::BENCH,
         viewers::BENCH,
-        checks::small::LARGE,
+        checks::large::BENCH,
         checks::HTTPS,
         checks::nodes::BENCH,
-        checks::small::BURST,
-        events::publish::BENCH,
-        scrape::profiles::BENCH,
         logs::BENCH,
-        kubernetes::findings::BENCH,
+        mass_failure::BENCH,
     ]
 }

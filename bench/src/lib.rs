@@ -15,7 +15,8 @@
 //! - [`component`]: third-party binaries that the project's scripts build;
 //! - [`peer`]: launchers and clients for the peers;
 //! - [`wire`]: the generated gRPC clients;
-//! - [`plot`](mod@plot): SVG plots from a benchmark's JSON.
+//! - [`previous`]: the comparison with an older binary;
+//! - [`page`]: the tables of the manual, from the JSON.
 //!
 //! To add a benchmark, create `bench/NAME.rs` with a `pub(super) const BENCH: Bench` and an
 //! `async fn run(plan: &Plan) -> anyhow::Result<Outcome>`, and add it to `bench::all`. In `run`, measure both sides
@@ -28,9 +29,10 @@ pub mod baseline;
 pub mod bench;
 pub mod load;
 pub mod packets;
+pub mod page;
 pub mod peer;
 pub mod plan;
-pub mod plot;
+pub mod previous;
 pub mod report;
 pub mod wire;
 

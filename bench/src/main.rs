@@ -1,4 +1,4 @@
-//! `bellwether-bench`: lists and runs benchmarks. Prints a table and writes JSON.
+//! `bellwether-bench`: lists and runs benchmarks, and writes their results into the manual.
 
 use std::{
     io::{IsTerminal, Write},
@@ -10,15 +10,16 @@ use std::{
 use anyhow::{Context, Result, bail};
 use bellwether_bench::{
     baseline,
-    bench::{self, Bench, LoadWritesArgs, Serve},
+    bench::{self, Bench, HEADLINE},
+    page,
     plan::Plan,
-    plot::{PlotArgs, plot},
+    previous,
     report::{Report, render, to_json},
 };
 use clap::{Args, Parser, Subcommand};
 use harness::stop::unless_stopped;
 
-// Use the node's allocator, so that the benchmark's server is not slower than a real node.
+// A fast allocator, because the load generators and targets share the CPUs with the nodes.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
@@ -34,29 +35,33 @@ struct Cli {
 enum Command {
     /// List the benchmarks
     List,
-    /// Run all benchmarks, or those named
+    /// Run the headline benchmarks, or those named
     Run(RunArgs),
-    /// Plot the JSON results of benchmark 5, 9 or 15
-    Plot(PlotArgs),
-    /// Serve durable writes over gRPC, for benchmark 13
-    #[command(hide = true)]
-    ServeWrites(Serve),
-    /// Run one workload of benchmark 13 without the peer
-    #[command(hide = true)]
-    LoadWrites(LoadWritesArgs),
+    /// Replace the manual's table of each headline benchmark that has results
+    Page(PageArgs),
+}
+
+#[derive(Debug, Args)]
+struct PageArgs {
+    /// Directory with the JSON results
+    #[arg(long, value_name = "DIRECTORY", default_value = "target/bench")]
+    from: PathBuf,
+    /// Page to update
+    #[arg(long, value_name = "FILE", default_value = "docs/development/benchmarks.md")]
+    page: PathBuf,
 }
 
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  \
-    bellwether-bench run --only 13 --pairs 3 --quick\n  \
-    bellwether-bench run --out results")]
+    bellwether-bench run --only checks --pairs 1 --quick\n  \
+    bellwether-bench run --previous /usr/bin/bellwether")]
 struct RunArgs {
     /// Run only the benchmarks with these numbers or names
     #[arg(long, value_name = "N,NAME", value_delimiter = ',')]
     only: Vec<String>,
-    /// Number of paired runs of Bellwether and the peer
-    #[arg(long, value_name = "N", default_value_t = 7, value_parser = clap::value_parser!(u16).range(1..=100))]
-    pairs: u16,
+    /// Number of paired runs of Bellwether and the peer [default: 3, or 1 for the longest benchmarks]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=100))]
+    pairs: Option<u16>,
     /// Directory for the JSON results
     #[arg(long, value_name = "DIRECTORY", default_value = "target/bench")]
     out: PathBuf,
@@ -66,15 +71,19 @@ struct RunArgs {
     /// Use shorter runs and smaller sizes; for a first look, not for publishing
     #[arg(long)]
     quick: bool,
+    /// The `bellwether` binary to measure [default: the one beside this program]
+    #[arg(long, value_name = "PATH")]
+    binary: Option<PathBuf>,
+    /// An older `bellwether` binary to run in the same pairs; shows where this build is over 5 % worse
+    #[arg(long, value_name = "PATH")]
+    previous: Option<PathBuf>,
 }
 
 fn main() -> ExitCode {
     let result = match Cli::parse().command {
         Command::List => list(),
         Command::Run(args) => block_on(run(args)),
-        Command::Plot(args) => plot(&args),
-        Command::ServeWrites(args) => block_on(bench::serve(args)),
-        Command::LoadWrites(args) => block_on(bench::load_writes(args)),
+        Command::Page(args) => update_page(&args),
     };
     match result {
         Ok(()) => ExitCode::SUCCESS,
@@ -96,8 +105,15 @@ fn block_on(work: impl Future<Output = Result<()>>) -> Result<()> {
 fn list() -> Result<()> {
     let mut out = std::io::stdout().lock();
     for bench in bench::all() {
-        writeln!(out, "{:>3}  {:<10} {}", bench.number, bench.name, bench.description)?;
+        let set = if HEADLINE.contains(&bench.name) { "headline" } else { "" };
+        writeln!(out, "{:>3}  {:<12}  {set:<8}  {}", bench.number, bench.name, bench.description)?;
     }
+    Ok(())
+}
+
+fn update_page(args: &PageArgs) -> Result<()> {
+    let names = page::update(&args.page, &args.from)?.join(", ");
+    writeln!(std::io::stdout().lock(), "updated {}: {names}", args.page.display())?;
     Ok(())
 }
 
@@ -105,15 +121,26 @@ fn list() -> Result<()> {
 async fn run(args: RunArgs) -> Result<()> {
     let chosen = choose(&args.only)?;
     let scratch = args.scratch.clone().unwrap_or_else(|| args.out.join("scratch"));
-    let plan = Plan::new(args.pairs.into(), args.quick, scratch);
+    let mut plan = Plan::new(1, args.quick, scratch);
+    plan.binary = args.binary;
+    let older = args.previous.map(|binary| {
+        let mut older = plan.clone();
+        older.binary = Some(binary);
+        older
+    });
+    if let Some(older) = &older {
+        // A wrong path must fail now, and not after the first benchmark.
+        older.version()?;
+    }
     let mut broken = Vec::new();
     for bench in chosen {
-        let report = measure(&bench, &plan).await?;
+        plan.pair_count = args.pairs.map_or_else(|| bench.default_pairs(), usize::from);
+        let report = measure(&bench, &plan, older.as_ref()).await?;
         plan.progress_done();
-        write_json(&args.out, &report)?;
+        write_json(&args.out, &bench, &report)?;
         write!(std::io::stdout().lock(), "{}", framed(&render(&report)))?;
         if report.outcome.is_err() {
-            broken.push(bench.number.to_string());
+            broken.push(bench.name);
         }
     }
     if !broken.is_empty() {
@@ -135,22 +162,30 @@ fn choose(only: &[String]) -> Result<Vec<Bench>> {
     {
         bail!("unknown benchmark {unknown}; run `bellwether-bench list` to list the benchmarks");
     }
-    let wanted = |bench: &Bench| only.is_empty() || only.iter().any(|selector| is(bench, selector));
+    if only.is_empty() {
+        return Ok(all.into_iter().filter(|bench| HEADLINE.contains(&bench.name)).collect());
+    }
+    let wanted = |bench: &Bench| only.iter().any(|selector| is(bench, selector));
     Ok(all.into_iter().filter(wanted).collect())
 }
 
-async fn measure(bench: &Bench, plan: &Plan) -> Result<Report> {
+async fn measure(bench: &Bench, plan: &Plan, older: Option<&Plan>) -> Result<Report> {
+    let version = plan.version()?;
     plan.progress(&format!("{} {}: disk and loopback", bench.number, bench.name));
     let directory = plan.directory("baseline")?;
     let before = baseline::measure(directory.path()).await?;
     let started_at = Instant::now();
-    let outcome = (bench.run)(plan).await.map_err(|error| format!("{error:#}"));
+    let outcome = match older {
+        Some(older) => previous::compare(bench, plan, older).await,
+        None => (bench.run)(plan).await,
+    };
     let took = started_at.elapsed();
     let after = baseline::measure(directory.path()).await?;
     Ok(Report {
         number: bench.number,
         name: bench.name,
-        outcome,
+        version,
+        outcome: outcome.map_err(|error| format!("{error:#}")),
         before,
         after,
         took,
@@ -159,8 +194,8 @@ async fn measure(bench: &Bench, plan: &Plan) -> Result<Report> {
     })
 }
 
-fn write_json(out: &Path, report: &Report) -> Result<()> {
-    let path = out.join(format!("{}-{}.json", report.number, report.name));
+fn write_json(out: &Path, bench: &Bench, report: &Report) -> Result<()> {
+    let path = out.join(bench.file_name());
     std::fs::create_dir_all(out)
         .and_then(|()| std::fs::write(&path, format!("{:#}\n", to_json(report))))
         .with_context(|| format!("cannot write {}", path.display()))

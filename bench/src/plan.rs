@@ -3,6 +3,7 @@
 use std::{
     io::{IsTerminal, Write},
     path::{Path, PathBuf},
+    process::Command,
     time::{Duration, Instant},
 };
 
@@ -17,6 +18,8 @@ pub struct Plan {
     pub quick: bool,
     /// Data directory of both sides, so that they use the same disk.
     pub scratch: PathBuf,
+    /// The `bellwether` binary to start; `None` for the one that was built with the benchmarks.
+    pub binary: Option<PathBuf>,
     began: Instant,
 }
 
@@ -39,7 +42,31 @@ impl Plan {
     /// Creates a plan and starts its progress clock.
     #[must_use]
     pub fn new(pair_count: usize, quick: bool, scratch: PathBuf) -> Self {
-        Self { pair_count, quick, scratch, began: Instant::now() }
+        Self { pair_count, quick, scratch, binary: None, began: Instant::now() }
+    }
+
+    /// Returns the `bellwether` binary to start.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the binary is missing, or if the default one is older than its sources.
+    pub fn binary(&self) -> Result<PathBuf> {
+        let Some(path) = &self.binary else { return harness::binary::path() };
+        path.canonicalize().with_context(|| format!("cannot find the binary {}", path.display()))
+    }
+
+    /// Returns the first line of the binary's `--version`.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the binary does not run.
+    pub fn version(&self) -> Result<String> {
+        let binary = self.binary()?;
+        let output = Command::new(&binary).arg("--version").output();
+        let output = output.with_context(|| format!("cannot run {}", binary.display()))?;
+        let text = String::from_utf8_lossy(&output.stdout);
+        let line = text.lines().next().map(str::to_owned);
+        line.with_context(|| format!("{} --version prints nothing", binary.display()))
     }
 
     /// Returns the pairs with their run order. The order alternates, so that a machine that warms up or slows down

@@ -10,7 +10,11 @@ use crate::baseline::Baseline;
 
 pub use json::to_json;
 pub use stats::{Summary, median, summary};
+pub(crate) use table::number;
 pub use table::render;
+
+/// The share by which a result may be worse than the previous build's.
+const TOLERANCE: f64 = 0.05;
 
 /// A performance target.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -28,7 +32,7 @@ pub enum Target {
 /// One workload and metric.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Row {
-    /// The workload, such as `unary, 1,000 clients, 16 groups`.
+    /// The workload, such as `kill -9 of the leader`.
     pub workload: String,
     /// The metric with its unit, such as `writes/s` or `p99 ms`.
     pub metric: String,
@@ -36,6 +40,8 @@ pub struct Row {
     pub ours: Vec<f64>,
     /// The peer's samples, one per pair. Empty if the metric does not apply to the peer.
     pub peer: Vec<f64>,
+    /// The samples of the previous build, one per pair. Empty without `--previous`.
+    pub previous: Vec<f64>,
     /// The target, if any.
     pub target: Option<Target>,
     /// The reason the workload or its peer was not run.
@@ -73,7 +79,7 @@ pub struct Outcome {
     pub durability: Option<Durability>,
     /// Context for interpreting the results: connections, versions, correctness checks.
     pub notes: Vec<String>,
-    /// Data that is only in the JSON, such as the points of a plot.
+    /// Data that is only in the JSON, such as the time of each round.
     pub extra: Option<serde_json::Value>,
 }
 
@@ -84,6 +90,8 @@ pub struct Report {
     pub number: u32,
     /// Its name.
     pub name: &'static str,
+    /// The version of the binary under test.
+    pub version: String,
     /// The results, or the reason the benchmark failed.
     pub outcome: Result<Outcome, String>,
     /// Disk and loopback baseline before the run.
@@ -107,6 +115,7 @@ impl Row {
             metric: metric.into(),
             ours: Vec::new(),
             peer: Vec::new(),
+            previous: Vec::new(),
             target: None,
             not_run: None,
         }
@@ -137,8 +146,29 @@ impl Row {
     /// skipped.
     #[must_use]
     pub fn ratios(&self) -> Vec<f64> {
-        let ratios = self.ours.iter().zip(&self.peer).map(|(ours, peer)| ours / peer);
-        ratios.filter(|ratio| ratio.is_finite()).collect()
+        ratios(&self.ours, &self.peer)
+    }
+
+    /// Like [`Self::ratios`], against the previous build.
+    #[must_use]
+    pub fn ratios_to_previous(&self) -> Vec<f64> {
+        ratios(&self.ours, &self.previous)
+    }
+
+    /// Returns true if the median pair is at most 5 % worse than the previous build. `None` without its samples, or
+    /// without a target, which alone tells whether more is better.
+    #[must_use]
+    pub fn is_within_previous(&self) -> Option<bool> {
+        let sign = match self.target? {
+            Target::RatioAtMost(_) | Target::AtMost(_) => 1.0,
+            Target::RatioAtLeast(_) | Target::AtLeast(_) => -1.0,
+        };
+        // Differences, because a ratio would hide a count of missed checks that rises from zero.
+        let pairs = self.ours.iter().zip(&self.previous);
+        let excess: Vec<f64> = pairs
+            .map(|(ours, previous)| sign * (ours - previous) - TOLERANCE * previous.abs())
+            .collect();
+        median(&excess).map(|excess| excess <= 0.0)
     }
 
     /// Evaluates the target. Without the required samples the result is `NotRun`, never `Met`.
@@ -176,6 +206,11 @@ impl Target {
     }
 }
 
+fn ratios(dividends: &[f64], divisors: &[f64]) -> Vec<f64> {
+    let ratios = dividends.iter().zip(divisors).map(|(dividend, divisor)| dividend / divisor);
+    ratios.filter(|ratio| ratio.is_finite()).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -203,6 +238,23 @@ mod tests {
     fn zero_peer_value_gives_no_ratio() {
         let row = Row::new("w", "elections").samples(vec![0.0, 1.0], vec![0.0, 0.0]);
         assert!(row.ratios().is_empty());
+    }
+
+    #[test]
+    fn five_percent_worse_than_the_previous_build_is_tolerated() {
+        let is_within = |target, ours, previous| {
+            let row = Row::new("w", "m").samples(vec![ours], Vec::new());
+            Row { target, previous: vec![previous], ..row }.is_within_previous()
+        };
+        let cost = Some(Target::RatioAtMost(1.0));
+        assert_eq!(is_within(cost, 104.0, 100.0), Some(true));
+        assert_eq!(is_within(cost, 106.0, 100.0), Some(false));
+        assert_eq!(is_within(cost, 0.0, 0.0), Some(true));
+        assert_eq!(is_within(cost, 1.0, 0.0), Some(false));
+        let throughput = Some(Target::AtLeast(1.0));
+        assert_eq!(is_within(throughput, 200.0, 100.0), Some(true));
+        assert_eq!(is_within(throughput, 94.0, 100.0), Some(false));
+        assert_eq!(is_within(None, 200.0, 100.0), None);
     }
 
     #[test]

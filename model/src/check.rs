@@ -4,7 +4,12 @@
 
 pub mod additions;
 
-use std::{collections::BTreeMap, fmt, sync::OnceLock};
+use std::{
+    collections::BTreeMap,
+    fmt,
+    hash::{Hash, Hasher},
+    sync::OnceLock,
+};
 
 use serde::{Deserialize, Serialize, Serializer, ser::SerializeTuple};
 use serde_json::{Value, json};
@@ -51,6 +56,13 @@ struct Derived<T>(OnceLock<T>);
 impl<T> PartialEq for Derived<T> {
     fn eq(&self, _: &Self) -> bool {
         true
+    }
+}
+
+impl Hash for CheckSpec {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.kind.hash(state);
+        self.document.hash(state);
     }
 }
 

@@ -12,8 +12,11 @@ mod telemetry;
 use std::io::Write;
 use std::process::ExitCode;
 
+use accounting_allocator::AccountingAlloc;
+use mimalloc::MiMalloc;
+
 #[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+static ALLOCATOR: AccountingAlloc<MiMalloc> = AccountingAlloc::with_allocator(MiMalloc);
 
 fn main() -> ExitCode {
     // Where the kernel enables huge pages for all processes, they double the memory of a small node. If this fails, they

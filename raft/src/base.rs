@@ -1,5 +1,6 @@
-//! Foundations of all layers: clocks, errors, group names, timing constants and fail points.
+//! Foundations of all layers: clocks, errors, byte strings, group names, timing constants and fail points.
 
+pub(crate) mod bytes;
 #[cfg(feature = "chaos")]
 pub mod chaos;
 pub(crate) mod clock;

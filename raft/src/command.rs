@@ -244,7 +244,7 @@ pub enum Command {
         left: usize,
     },
     /// `meta`: a batch of samples, in an encoding that only the TSDB reads.
-    Samples(Arc<[u8]>),
+    Samples(#[serde(with = "crate::base::bytes")] Arc<[u8]>),
     /// `meta`: the remote-write progress of one receiver.
     Forwarded {
         /// The receiver's name.
@@ -283,7 +283,7 @@ pub enum Command {
     /// Shard: publishes the event with this number of an action's run. Requires [`model::event::ACTION_RULES`].
     ActionEvent(model::Sequence, Box<model::event::ActionUpdate>),
     /// `meta`: a keyframe with its hash, to which later [`Command::Samples`] refer. See [`crate::KEYFRAME_LIFETIME`].
-    Keyframe(u64, Arc<[u8]>),
+    Keyframe(u64, #[serde(with = "crate::base::bytes")] Arc<[u8]>),
     /// `meta`: like [`Command::SetMaintenance`], but rejected unless the fence holds.
     SetFencedMaintenance {
         /// The window's name.

@@ -195,6 +195,11 @@ impl Groups {
         &self.clock.local
     }
 
+    /// Returns the bytes of memory that the store uses. All groups share it.
+    pub(crate) fn store_memory_usage(&self) -> u64 {
+        self.meta().replica.store.disk().memory_usage()
+    }
+
     /// Returns the disk space of the data directory, or `None` for an in-memory node.
     pub(crate) fn disk_usage(&self) -> Option<DataDirSpace> {
         self.disk_space.as_ref().map(|space| space.now())

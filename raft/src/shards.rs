@@ -210,6 +210,12 @@ impl Shards {
         f64::from(self.groups().slowdown().cpu().percent()) / 100.0
     }
 
+    /// Returns the bytes of memory in RocksDB's memtables, block cache and table readers; 0 for an in-memory node.
+    #[must_use]
+    pub fn store_memory_usage(&self) -> u64 {
+        self.groups().store_memory_usage()
+    }
+
     /// Returns the number of fsyncs and their total duration.
     #[must_use]
     pub fn sync_stats(&self) -> (u64, Duration) {

@@ -12,6 +12,7 @@ mod index;
 mod journal;
 mod kv;
 mod latest;
+mod ledgers;
 mod load;
 mod nodes;
 mod parents;
@@ -56,6 +57,7 @@ pub(crate) use kv::{
     ALERTING_RULES, KvStore, KvValue, LeaderlessPeriod, REMOVED_KINDS, YEARLY_UPTIME_RULES,
 };
 pub(crate) use latest::{LatestChanges, last_change_position};
+pub(crate) use ledgers::ledgers;
 pub(crate) use load::{StoredSpec, check, load, verify};
 pub use nodes::NodeRecord;
 pub(crate) use nodes::count_removed;
@@ -63,7 +65,7 @@ pub use parents::{ParentTracker, cuts_off_dependents};
 pub(crate) use requests::{Requests, StoredRequest};
 pub use restart_lock::{RestartClaim, RestartLock};
 pub(crate) use sources::{FeedRecord, SourceRecord, is_fed_by};
-pub(crate) use timeline::{TimelineReader, between, ledger};
+pub(crate) use timeline::{TimelineReader, between};
 pub(crate) use timers::{TimerKey, Timers};
 pub(crate) use undo::{Adoption, Departure, UndoRecord, read_undo_records};
 pub use undo::{Pause, RETAINED_VERSIONS};

@@ -7,6 +7,7 @@ pub(crate) mod keys;
 pub(crate) mod log;
 pub(crate) mod log_purge;
 pub(crate) mod permissions;
+pub(crate) mod ranges;
 pub(crate) mod record;
 pub(crate) mod snapshot;
 pub(crate) mod sync;

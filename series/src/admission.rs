@@ -104,7 +104,8 @@ impl Admission {
         })
     }
 
-    fn accept(&mut self, entry: &Entry<'_>) {
+    /// Adds an entry. If it starts a new batch, that has room for `capacity` bytes.
+    fn accept(&mut self, entry: &Entry<'_>, capacity: usize) {
         match entry.datum {
             Datum::Float(_) => self.samples += 1,
             Datum::Histogram(_) => self.histograms += 1,
@@ -112,7 +113,7 @@ impl Admission {
             Datum::Metadata(_) => {}
         }
         if self.accepted.last().is_none_or(|batch| batch.size() >= BATCH_SPLIT_BYTES) {
-            self.accepted.push(Batch::default());
+            self.accepted.push(Batch::with_capacity(capacity));
         }
         let last = self.accepted.len() - 1;
         self.accepted[last].push(entry.labels, entry.time, &entry.datum);
@@ -211,7 +212,7 @@ impl AdmissionController {
                 }
             });
             match verdict {
-                Ok(()) => admission.accept(&entry),
+                Ok(()) => admission.accept(&entry, batch.size().min(BATCH_SPLIT_BYTES)),
                 Err(reason) => admission.reject(1, &reason, || entry.labels.to_string()),
             }
         }
@@ -220,7 +221,7 @@ impl AdmissionController {
     /// Accepts any valid entry, for a store that enforces its own limits on series.
     pub fn admit_without_limits(&self, entry: &Entry<'_>, now: i64, admission: &mut Admission) {
         match validate_entry(entry, &self.window(now)).and(validate_labels(entry.labels)) {
-            Ok(()) => admission.accept(entry),
+            Ok(()) => admission.accept(entry, 0),
             Err(reason) => admission.reject(1, reason, || entry.labels.to_string()),
         }
     }

@@ -75,6 +75,12 @@ pub struct Batch {
 }
 
 impl Batch {
+    /// Creates an empty batch that is not copied until it grows beyond this uncompressed size.
+    #[must_use]
+    pub fn with_capacity(bytes: usize) -> Self {
+        Self { bytes: Vec::with_capacity(bytes), ..Self::default() }
+    }
+
     /// Adds an entry.
     pub fn push(&mut self, labels: LabelsRef<'_>, time: i64, datum: &Datum) {
         let same = self.labels.clone().is_some_and(|last| self.bytes[last] == *labels.0.as_bytes());

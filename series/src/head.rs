@@ -7,10 +7,15 @@ use crate::{
     codec::{Corrupt, Reader, Writer, row},
 };
 
+/// Number of series whose slots are allocated together, in 7 KiB.
+const PAGE_SERIES: usize = 128;
+
 /// In-memory buffer of recent samples.
 #[derive(Debug, Default)]
 pub(crate) struct Head {
-    floats: Vec<row::Rows>,
+    /// Pages of slots, each empty until its first sample. A new head thus stays small while the previous one is being
+    /// flushed, and runs of inactive series have no slots.
+    floats: Vec<Vec<row::Rows>>,
     histograms: HashMap<u32, Vec<u8>>,
     /// Memory used by the samples, excluding the per-series slots.
     pub(crate) bytes: usize,
@@ -25,20 +30,12 @@ pub(crate) struct SeriesSnapshot {
 }
 
 impl Head {
-    /// Takes the samples, and leaves room for as many series, so that the next head is not copied as it grows.
-    pub(crate) fn take(&mut self) -> Self {
-        let floats = Vec::with_capacity(self.floats.len());
-        std::mem::replace(self, Self { floats, ..Self::default() })
-    }
-
     pub(crate) fn push(&mut self, id: u32, time: i64, value: f64) {
-        if self.floats.len() <= id as usize {
-            self.floats.resize_with(id as usize + 1, row::Rows::default);
-        }
-        let rows = &mut self.floats[id as usize];
+        let rows = self.rows_mut(id);
         let before = rows.memory();
         rows.push(time, value);
-        self.bytes += rows.memory() - before;
+        let added = rows.memory() - before;
+        self.bytes += added;
         self.samples += 1;
     }
 
@@ -52,7 +49,7 @@ impl Head {
 
     /// Returns the time and value bits of the last float appended.
     pub(crate) fn last(&self, id: u32) -> Option<(i64, u64)> {
-        self.floats.get(id as usize)?.last()
+        self.rows(id)?.last()
     }
 
     /// True if the last float appended has this time and another value.
@@ -66,9 +63,25 @@ impl Head {
 
     pub(crate) fn snapshot(&self, id: u32) -> SeriesSnapshot {
         SeriesSnapshot {
-            floats: self.floats.get(id as usize).map(row::Rows::encoded).unwrap_or_default(),
+            floats: self.rows(id).map(row::Rows::encoded).unwrap_or_default(),
             histograms: self.histograms.get(&id).cloned().unwrap_or_default(),
         }
+    }
+
+    fn rows(&self, id: u32) -> Option<&row::Rows> {
+        self.floats.get(id as usize / PAGE_SERIES)?.get(id as usize % PAGE_SERIES)
+    }
+
+    fn rows_mut(&mut self, id: u32) -> &mut row::Rows {
+        let number = id as usize / PAGE_SERIES;
+        if self.floats.len() <= number {
+            self.floats.resize_with(number + 1, Vec::new);
+        }
+        let page = &mut self.floats[number];
+        if page.is_empty() {
+            page.resize_with(PAGE_SERIES, row::Rows::default);
+        }
+        &mut page[id as usize % PAGE_SERIES]
     }
 }
 
@@ -101,4 +114,21 @@ pub(crate) fn read_histograms(
         }
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_pages_with_samples_have_slots() {
+        let mut head = Head::default();
+        let ids = [100_000, 127, 128];
+        for id in ids {
+            head.push(id, i64::from(id), 0.0);
+        }
+        assert_eq!(ids.map(|id| head.last(id)), ids.map(|id| Some((i64::from(id), 0))));
+        assert_eq!([0, 5_000, 200_000].map(|id| head.has(id)), [false; 3]);
+        assert_eq!(head.floats.iter().map(Vec::len).sum::<usize>(), 3 * PAGE_SERIES);
+    }
 }

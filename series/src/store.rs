@@ -110,7 +110,7 @@ impl Store {
     pub fn drop_old_samples(&self, max_bytes: usize) {
         let inner = &mut *self.inner.write();
         if inner.head.bytes > max_bytes / 2 {
-            inner.flushing = Some(Arc::new(inner.head.take()));
+            inner.flushing = Some(Arc::new(std::mem::take(&mut inner.head)));
         }
     }
 

@@ -30,6 +30,8 @@ const START_TIMEOUT: Duration = Duration::from_secs(180);
 const MAX_ERROR_LINES: usize = 20;
 /// Timeout for admin API requests.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
+/// `PULSAR_MEM` in Pulsar's `conf/pulsar_env.sh`. With the smaller heap of tests, garbage collection delays messages.
+const DEFAULT_MEMORY: &str = "-Xms2g -Xmx2g -XX:MaxDirectMemorySize=4g";
 const LOOPBACK: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 
 /// A running broker. It is killed on drop, and when this process exits.
@@ -46,6 +48,7 @@ pub struct Broker {
     auth: Option<BrokerAuth>,
     /// Further settings and options for the launcher.
     arguments: Vec<String>,
+    is_for_benchmark: bool,
 }
 
 impl Broker {
@@ -76,13 +79,15 @@ impl Broker {
         Self::new(program, ip, tempfile::tempdir()?)?.launched().await
     }
 
-    /// Starts a broker that stores its data in `directory`.
+    /// Starts a broker for a benchmark, which stores its data in `directory`. It has Pulsar's default memory.
     ///
     /// # Errors
     ///
     /// Fails if the broker does not become ready.
     pub async fn start_in(program: PathBuf, directory: tempfile::TempDir) -> Result<Self> {
-        Self::new(program, LOOPBACK, directory)?.launched().await
+        let mut broker = Self::new(program, LOOPBACK, directory)?;
+        broker.is_for_benchmark = true;
+        broker.launched().await
     }
 
     /// Starts a broker that requires token authentication and serves TLS.
@@ -128,6 +133,7 @@ impl Broker {
             client: reqwest::Client::builder().pool_max_idle_per_host(0).build()?,
             auth: None,
             arguments: Vec::new(),
+            is_for_benchmark: false,
         })
     }
 
@@ -153,6 +159,10 @@ impl Broker {
     pub async fn launch(&mut self) -> Result<()> {
         let mut command = Command::new("nice");
         command.args(["-n", &priority_boost().to_string()]).arg(&self.program);
+        if self.is_for_benchmark {
+            // Unlike `JAVA_TOOL_OPTIONS`, this overrides the launcher's options.
+            command.env("_JAVA_OPTIONS", DEFAULT_MEMORY);
+        }
         command.arg(self.directory.path().join("pulsar"));
         command.args([self.port.to_string(), self.http.to_string()]);
         command.args(["bindAddress", "advertisedAddress"].map(|key| format!("{key}={}", self.ip)));

@@ -21,12 +21,7 @@ use crate::{Client, component, control, ports::free_port, process::Process};
 const NOBODY: u32 = 65_534;
 const START_TIMEOUT: Duration = Duration::from_secs(300);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
-/// Under the load of benchmarks, which are release builds, the small heap trips the server's circuit breaker.
-const HEAP: [&str; 3] = if cfg!(debug_assertions) {
-    ["-Xms512m", "-Xmx512m", "-XX:+UseSerialGC"]
-} else {
-    ["-Xms2g", "-Xmx2g", "-XX:+UseG1GC"]
-};
+const HEAP: [&str; 3] = ["-Xms512m", "-Xmx512m", "-XX:+UseSerialGC"];
 const JAVA_OPTIONS: &str = "-XX:-UsePerfData \
     -javaagent:agent/opensearch-agent.jar -Dlog4j2.disable.jmx=true -Dopensearch.distribution.type=tar -cp lib/*";
 const SETTINGS: &str = "discovery.type: single-node\nnetwork.host: 127.0.0.1\n\

@@ -1,17 +1,15 @@
 //! `GET /api/v1/coverage/missed`: the resources that missed scheduled checks, and why.
 
-use api_types::coverage::{CoverageView, MissedView};
+use api_types::coverage::MissedView;
 use axum::{
     Json,
     response::{IntoResponse, Response},
 };
-use futures_util::{StreamExt, TryStreamExt, stream};
-use model::ResourceId;
+use model::{ResourceId, coverage::Coverage};
 
-use super::{DEFAULT_PERIOD, parse_period};
+use super::{DEFAULT_PERIOD, missed_by_reason, parse_period};
 use crate::{
     access::RequestContext,
-    coverage::coverage_view,
     error::ApiError,
     headers::Stamp,
     query::{FilterParams, Query, filter, number},
@@ -22,8 +20,6 @@ const DEFAULT_ROWS: u64 = 100;
 const MAX_ROWS: u64 = 1_000;
 /// Maximum number of resources whose coverage is read for one request.
 const MAX_RESOURCES: usize = 20_000;
-/// Maximum number of concurrent coverage reads.
-const MAX_CONCURRENT_READS: usize = 32;
 
 /// Lists the resources that missed scheduled checks, those with the most misses first.
 #[utoipa::path(
@@ -44,31 +40,28 @@ pub(crate) async fn list_missed(
     let filter = api.caller().scope().narrow(filter(&mut query));
     query.finish()?;
     let shards = api.shards();
-    let all = shards.coverage(since, None).await?;
-    let stamp = Stamp::of(&all);
     let rows = shards.shard_ids().flat_map(|shard| shards.resources(shard));
-    let wanted: Vec<ResourceId> =
-        rows.filter(|row| filter.matches(row)).map(|row| row.id().clone()).collect();
-    if wanted.len() > MAX_RESOURCES {
+    let matching = rows.filter(|row| filter.matches(row)).count();
+    if matching > MAX_RESOURCES {
         let detail = format!(
-            "{} resources match, but one request can examine at most {MAX_RESOURCES}; narrow the query with `labels`",
-            wanted.len()
+            "{matching} resources match, but one request can examine at most {MAX_RESOURCES}; narrow the query with `labels`"
         );
         return Err(ApiError::invalid_at("?labels", detail));
     }
-    let reports = stream::iter(wanted).map(|id| async move {
-        let read = shards.coverage(since, Some(&id)).await?;
-        Ok::<_, ApiError>(read.value.and_then(|report| row(id, coverage_view(report))))
-    });
-    let reports: Vec<_> = reports.buffer_unordered(MAX_CONCURRENT_READS).try_collect().await?;
-    let mut missed: Vec<MissedView> = reports.into_iter().flatten().collect();
+    let read = shards.missed_checks(since, &filter).await?;
+    let stamp = Stamp::of(&read);
+    let mut missed: Vec<MissedView> =
+        read.value.into_iter().map(|(id, coverage)| row(id, &coverage)).collect();
     missed.sort_by(|a, b| b.count.cmp(&a.count).then_with(|| a.resource_id.cmp(&b.resource_id)));
     missed.truncate(usize::try_from(limit).unwrap_or(usize::MAX));
     Ok((stamp, Json(missed)).into_response())
 }
 
-fn row(resource_id: ResourceId, coverage: CoverageView) -> Option<MissedView> {
-    let count = coverage.missed.values().sum();
-    let CoverageView { expected, missed, .. } = coverage;
-    (count > 0).then_some(MissedView { resource_id: resource_id.into(), expected, count, missed })
+fn row(resource_id: ResourceId, coverage: &Coverage) -> MissedView {
+    MissedView {
+        resource_id: resource_id.into(),
+        expected: coverage.expected,
+        count: coverage.missed_total(),
+        missed: missed_by_reason(coverage),
+    }
 }

@@ -32,7 +32,7 @@ pub(crate) async fn get_metrics(
     headers: HeaderMap,
     _: NoQuery,
 ) -> Result<Response, ApiError> {
-    let counts = api.resource_counts().counts(api.shards(), api.limits().list_max).await?;
+    let counts = api.resource_counts().counts(api.shards()).await;
     let mut out = String::new();
     encode_registry(&mut out, &api.hooks().registry).map_err(unwritable)?;
     encode_registry(&mut out, api.http().registry()).map_err(unwritable)?;

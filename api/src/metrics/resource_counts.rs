@@ -5,8 +5,8 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use model::{HealthStatus, ResourceType};
-use raft::{Consistency, ListQuery, ReadError, Shards};
-use tokio::{sync::Mutex, time::Instant};
+use raft::Shards;
+use tokio::{sync::Mutex, task::yield_now, time::Instant};
 
 const CACHE_TTL: Duration = Duration::from_secs(1);
 
@@ -19,42 +19,33 @@ pub(crate) struct ResourceCountCache(Mutex<Option<(Instant, Counts)>>);
 
 impl ResourceCountCache {
     /// Returns the counts from this node's replicas.
-    pub(super) async fn counts(&self, shards: &Shards, page: usize) -> Result<Counts, ReadError> {
+    pub(super) async fn counts(&self, shards: &Shards) -> Counts {
         let mut last = self.0.lock().await;
         if let Some((made, counts)) = &*last
             && made.elapsed() < CACHE_TTL
         {
-            return Ok(counts.clone());
+            return counts.clone();
         }
-        let counts = count(shards, page).await?;
+        let counts = count(shards).await;
         *last = Some((Instant::now(), counts.clone()));
-        Ok(counts)
+        counts
     }
 }
 
-async fn count(shards: &Shards, page: usize) -> Result<Counts, ReadError> {
-    let mut list_query = ListQuery {
-        limit: page,
-        consistency: Consistency::Stale,
-        partial: true,
-        ..ListQuery::default()
-    };
+async fn count(shards: &Shards) -> Counts {
     let mut counts = Counts::new();
-    loop {
-        let page = shards.list(&list_query).await?.value;
-        for row in &page.rows {
-            increment(&mut counts, row.resource.spec.resource_type, row.resource.status());
+    for shard in shards.shard_ids() {
+        for row in shards.local_resources_with_overlay(shard) {
+            increment(&mut counts, row.spec.resource_type, row.status());
         }
-        match page.next {
-            Some(after) => list_query.after = Some(after),
-            None => return Ok(counts),
-        }
+        yield_now().await;
     }
+    counts
 }
 
 fn increment(counts: &mut Counts, resource_type: ResourceType, status: HealthStatus) {
-    for known in HealthStatus::ALL {
-        counts.entry((resource_type, known)).or_default();
+    if !counts.contains_key(&(resource_type, status)) {
+        counts.extend(HealthStatus::ALL.map(|known| ((resource_type, known), 0)));
     }
     *counts.entry((resource_type, status)).or_default() += 1;
 }

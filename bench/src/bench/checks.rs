@@ -6,6 +6,7 @@
 
 mod blackbox;
 mod https;
+pub(super) mod large;
 pub(super) mod nodes;
 mod prober;
 pub(super) mod small;

@@ -24,7 +24,10 @@ use harness::{
 };
 use serde_json::json;
 
-use super::{Bench, ours::cluster::Cluster, peer_cluster};
+use super::{
+    Bench,
+    ours::cluster::{Cluster, certificates},
+};
 use crate::{
     peer,
     plan::{Plan, Side},
@@ -74,6 +77,7 @@ async fn measure_ours(plan: &Plan, what: &str) -> Result<FailoverResults> {
 }
 
 async fn measure_etcd(plan: &Plan, program: &Path, what: &str) -> Result<FailoverResults> {
-    let mut cluster = peer_cluster::etcd(plan, program).await?;
+    let certificates = certificates(plan, &[peer::etcd::cluster::HOST])?;
+    let mut cluster = peer::etcd::cluster::Cluster::start(plan, program, certificates).await?;
     rounds::all(plan, what, &mut cluster, None).await
 }

@@ -1,5 +1,5 @@
-//! Benchmark 2: remote write of 100,000 series to three voters, compared with one Prometheus and one VictoriaMetrics,
-//! and its effect on health evaluation latency.
+//! Benchmark 2: remote write of 100,000 series to three voters and to one node, compared with one Prometheus and one
+//! VictoriaMetrics, and its effect on health evaluation latency.
 
 use std::time::{Duration, Instant};
 
@@ -12,8 +12,12 @@ use harness::{
 use serde_json::json;
 use tokio::time::{Instant as Moment, sleep_until};
 
-use super::{Bench, ours::cluster::Cluster};
+use super::{
+    Bench,
+    ours::{self, cluster::Cluster},
+};
 use crate::{
+    component,
     peer::stores::{self, Victoria},
     plan::{Plan, Side},
     report::{Durability, Outcome, Row, Target},
@@ -22,8 +26,8 @@ use crate::{
 pub(super) const BENCH: Bench = Bench {
     number: 2,
     name: "ingest",
-    description: "remote write to three voters: samples/s, CPU, health evaluation latency under load; vs. Prometheus and \
-     VictoriaMetrics",
+    description: "remote write to three voters and to one node: samples/s, CPU, health evaluation latency under load; \
+     vs. Prometheus and VictoriaMetrics",
     run: |plan| run(plan).boxed_local(),
 };
 
@@ -109,7 +113,7 @@ pub(super) async fn send_at_rate(
     stream::iter((0..).zip(bodies).map(Ok)).try_for_each_concurrent(32, send).await
 }
 
-async fn ours(plan: &Plan, rounds: &[Vec<Vec<u8>>]) -> Result<(IngestResults, [f64; 2])> {
+async fn three_nodes(plan: &Plan, rounds: &[Vec<Vec<u8>>]) -> Result<(IngestResults, [f64; 2])> {
     let cluster = Cluster::start(plan, &Config::new()).await?;
     let apis: Vec<Api> = cluster.nodes.iter().map(|node| Api::at(&node.address())).collect();
     let results = measure(&apis, rounds, || cluster.cpu_seconds(), async || Ok(())).await?;
@@ -132,25 +136,47 @@ async fn ours(plan: &Plan, rounds: &[Vec<Vec<u8>>]) -> Result<(IngestResults, [f
     Ok((results, [busy, idle]))
 }
 
-async fn peers(plan: &Plan, rounds: &[Vec<Vec<u8>>]) -> Result<[IngestResults; 2]> {
-    let one = stores::prometheus().await?;
-    let first = measure(
-        std::slice::from_ref(&one.api),
-        rounds,
-        || Ok(one.process.resource_usage()?.cpu_seconds),
-        async || Ok(()),
-    )
-    .await?;
-    drop(one);
-    let other = Victoria::start(plan).await?;
-    let second = measure(
-        std::slice::from_ref(&other.api),
-        rounds,
-        || Ok(other.process.resource_usage()?.cpu_seconds),
-        async || other.flush().await,
-    )
-    .await?;
-    Ok([first, second])
+async fn one_node(plan: &Plan, rounds: &[Vec<Vec<u8>>]) -> Result<IngestResults> {
+    let node = ours::start(plan, &Config::new()).await?;
+    let cpu = || Ok(node.process()?.resource_usage()?.cpu_seconds);
+    measure(&[Api::at(&node.address())], rounds, cpu, async || Ok(())).await
+}
+
+async fn prometheus(rounds: &[Vec<Vec<u8>>]) -> Result<IngestResults> {
+    let server = stores::prometheus().await?;
+    let cpu = || Ok(server.process.resource_usage()?.cpu_seconds);
+    measure(std::slice::from_ref(&server.api), rounds, cpu, async || Ok(())).await
+}
+
+async fn victoria_metrics(plan: &Plan, rounds: &[Vec<Vec<u8>>]) -> Result<IngestResults> {
+    let server = Victoria::start(plan).await?;
+    let cpu = || Ok(server.process.resource_usage()?.cpu_seconds);
+    measure(std::slice::from_ref(&server.api), rounds, cpu, async || server.flush().await).await
+}
+
+/// A peer, with its results in each pair.
+struct Peer {
+    name: &'static str,
+    /// The reason it cannot be run, if any.
+    missing: Option<String>,
+    results: Vec<IngestResults>,
+}
+
+impl Peer {
+    async fn find(name: &'static str, program: &str) -> Self {
+        let missing = component::find(program).await.err().map(|reason| reason.to_string());
+        Self { name, missing, results: Vec::new() }
+    }
+
+    /// Returns the rows for throughput and for CPU time.
+    fn compare(&self, workload: &str, ours: &[IngestResults]) -> [Row; 2] {
+        [(0, "samples/s"), (1, "CPU s per million samples, all nodes")].map(|(n, metric)| {
+            let column = |all: &[IngestResults]| all.iter().map(|results| results[n]).collect();
+            let row = Row::new(format!("{workload}, vs. {}", self.name), metric)
+                .samples(column(ours), column(&self.results));
+            Row { not_run: self.missing.clone(), ..row }
+        })
+    }
 }
 
 async fn run(plan: &Plan) -> Result<Outcome> {
@@ -158,41 +184,56 @@ async fn run(plan: &Plan) -> Result<Outcome> {
     let mut synthetic_hosts = SyntheticHosts::new(hosts, now() - 40 * INTERVAL);
     let rounds: Vec<_> =
         (0..=ROUNDS + 10).map(|_| synthetic_hosts.next(1, SAMPLES_PER_REQUEST)).collect();
-    let (mut mine, mut theirs) = (Vec::new(), Vec::new());
+    let mut prometheus_peer = Peer::find("Prometheus", "prometheus").await;
+    let mut victoria_peer = Peer::find("VictoriaMetrics", "victoria-metrics").await;
+    let (mut three, mut one) = (Vec::new(), Vec::new());
+    let (mut busy, mut idle) = (Vec::new(), Vec::new());
     for (pair, order) in plan.pairs() {
         for side in order {
             plan.progress(&format!("2 ingest: pair {}, {side:?}", pair + 1));
             match side {
-                Side::Ours => mine.push(ours(plan, &rounds).await?),
-                Side::Peer => theirs.push(peers(plan, &rounds).await?),
+                Side::Ours => {
+                    let (results, [busy_ms, idle_ms]) = three_nodes(plan, &rounds).await?;
+                    three.push(results);
+                    busy.push(busy_ms);
+                    idle.push(idle_ms);
+                    one.push(one_node(plan, &rounds).await?);
+                }
+                Side::Peer => {
+                    if prometheus_peer.missing.is_none() {
+                        prometheus_peer.results.push(prometheus(&rounds).await?);
+                    }
+                    if victoria_peer.missing.is_none() {
+                        victoria_peer.results.push(victoria_metrics(plan, &rounds).await?);
+                    }
+                }
             }
         }
     }
-    let row = |peer: usize, metric: &str, column: usize| {
-        let row = Row::new(
-            format!("{} series, vs. {}", hosts * 100, ["Prometheus", "VictoriaMetrics"][peer]),
-            metric,
-        );
-        row.samples(
-            mine.iter().map(|(results, _)| results[column]).collect(),
-            theirs.iter().map(|both| both[peer][column]).collect(),
-        )
-    };
-    let [busy, idle] =
-        [0, 1].map(|index| mine.iter().map(|(_, latencies)| latencies[index]).collect());
+    let on_three = format!("{} series, three nodes", hosts * 100);
+    let on_one = format!("{} series, one node", hosts * 100);
+    let [prometheus_rate, prometheus_cpu] = prometheus_peer.compare(&on_three, &three);
+    let [victoria_rate, victoria_cpu] = victoria_peer.compare(&on_three, &three);
+    let [one_node_rate, one_node_cpu] = victoria_peer.compare(&on_one, &one);
     let rows = vec![
-        row(0, "samples/s", 0).target(Target::AtLeast(100_000.0)),
-        row(1, "samples/s", 0),
-        row(0, "CPU s per million samples, all three nodes", 1).target(Target::RatioAtMost(1.0)),
-        row(1, "CPU s per million samples, all three nodes", 1),
+        prometheus_rate.target(Target::AtLeast(100_000.0)),
+        victoria_rate,
+        one_node_rate.target(Target::RatioAtLeast(1.0)),
+        prometheus_cpu.target(Target::RatioAtMost(1.0)),
+        victoria_cpu,
+        one_node_cpu,
         Row::new("at 100,000 samples/s, vs. idle", "health evaluation p99 ms")
             .samples(busy, idle)
             .target(Target::AtMost(50.0)),
     ];
     let durability = Durability {
-        ours: "an fsync on two of three nodes before each response".to_owned(),
+        ours: "an fsync on two of three nodes, or on the only node, before each response"
+            .to_owned(),
         peer: "one replica, and no fsync before the response".to_owned(),
     };
-    let notes = vec!["eight connections, 2,000 samples per request; all three nodes share the machine with the sender".to_owned()];
+    let notes = vec![
+        "eight connections, 2,000 samples per request; all nodes share the machine with the sender"
+            .to_owned(),
+    ];
     Ok(Outcome { rows, notes, durability: Some(durability), ..Outcome::default() })
 }

@@ -4,7 +4,6 @@
 //! The peer turns the objects into metrics. Bellwether evaluates their health and stores it durably.
 
 mod cluster;
-pub(super) mod findings;
 mod state_metrics;
 mod table;
 mod updates;

@@ -8,7 +8,7 @@ use std::{
 };
 
 use anyhow::{Result, ensure};
-use harness::{Config, Node, Wait, binary};
+use harness::{Config, Node, Wait};
 use serde_json::Value;
 
 use crate::{plan::Plan, ports::free_port};
@@ -34,7 +34,7 @@ pub(super) async fn start_with(
     variables: &[(&str, String)],
 ) -> Result<Node> {
     let http = (Ipv4Addr::LOCALHOST, free_port()?).into();
-    let mut node = Node::prepare_in(&plan.create_scratch()?, http, config, binary::path()?)?;
+    let mut node = Node::prepare_in(&plan.create_scratch()?, http, config, plan.binary()?)?;
     set_logging(&mut node);
     for (name, value) in variables {
         node.launcher().set(name, value);

@@ -35,26 +35,38 @@ pub(super) const HOUR: i64 = 3_600_000;
 /// Samples per second ingested while the queries run.
 const BACKGROUND_RATE: usize = 20_000;
 
-/// Each query with its range in hours; 0 for an instant query.
-const QUERIES: [(&str, i64); 12] = [
-    ("node_load1", 0),
-    ("count by (job) (node_cpu_seconds_total)", 0),
-    ("topk(5, rate(node_network_receive_bytes_total[5m]))", 0),
-    ("max by (zone) (quantile_over_time(0.95, node_load5[12h]))", 0),
-    ("predict_linear(node_filesystem_avail_bytes[6h], 86400) < 1e7", 0),
-    (r#"rate(node_cpu_seconds_total{instance="host-00007.example.net:9100"}[5m])"#, 1),
-    ("sum by (job) (rate(http_requests_total[5m]))", 1),
-    ("node_filesystem_avail_bytes / node_filesystem_size_bytes", 1),
+/// The name of each query, its text, and its range in hours; 0 for an instant query.
+const QUERIES: [(&str, (&str, i64)); 12] = [
+    ("one metric", ("node_load1", 0)),
+    ("count by job", ("count by (job) (node_cpu_seconds_total)", 0)),
+    ("topk of rates", ("topk(5, rate(node_network_receive_bytes_total[5m]))", 0)),
+    ("12-hour quantile", ("max by (zone) (quantile_over_time(0.95, node_load5[12h]))", 0)),
+    ("linear prediction", ("predict_linear(node_filesystem_avail_bytes[6h], 86400) < 1e7", 0)),
     (
-        "histogram_quantile(0.99, sum by (le, job) (rate(http_request_duration_seconds_bucket[5m])))",
-        6,
+        "rates of one host",
+        (r#"rate(node_cpu_seconds_total{instance="host-00007.example.net:9100"}[5m])"#, 1),
+    ),
+    ("sum of rates", ("sum by (job) (rate(http_requests_total[5m]))", 1)),
+    ("ratio of two metrics", ("node_filesystem_avail_bytes / node_filesystem_size_bytes", 1)),
+    (
+        "histogram quantile",
+        (
+            "histogram_quantile(0.99, sum by (le, job) (rate(http_request_duration_seconds_bucket[5m])))",
+            6,
+        ),
     ),
     (
-        r#"sum by (job) (rate(http_requests_total{code=~"5.."}[5m])) / sum by (job) (rate(http_requests_total[5m]))"#,
-        6,
+        "error ratio",
+        (
+            r#"sum by (job) (rate(http_requests_total{code=~"5.."}[5m])) / sum by (job) (rate(http_requests_total[5m]))"#,
+            6,
+        ),
     ),
-    (r#"avg by (instance) (rate(node_cpu_seconds_total{mode!="idle"}[5m]))"#, 24),
-    ("max_over_time(sum by (zone) (rate(node_network_transmit_bytes_total[5m]))[1h:1m])", 24),
+    ("CPU by host", (r#"avg by (instance) (rate(node_cpu_seconds_total{mode!="idle"}[5m]))"#, 24)),
+    (
+        "subquery",
+        ("max_over_time(sum by (zone) (rate(node_network_transmit_bytes_total[5m]))[1h:1m])", 24),
+    ),
 ];
 
 /// Runs a query. Returns the milliseconds until the complete response was read, and the response.
@@ -81,7 +93,7 @@ pub(super) async fn timed_query(
 /// Returns the median latency of three runs of each query.
 async fn median_latencies(api: &Api, end: i64) -> Result<Vec<f64>> {
     let mut medians = Vec::new();
-    for query in QUERIES {
+    for (_, query) in QUERIES {
         let mut took = [0.0; 3];
         for one in &mut took {
             *one = timed_query(api, query, end).await?.0;
@@ -129,7 +141,7 @@ async fn run(plan: &Plan) -> Result<Outcome> {
         victoria.merged_bytes().await? as f64 / samples,
         bytes_per_sample(&prometheus)?,
     ];
-    for query in QUERIES {
+    for (_, query) in QUERIES {
         let [ours, theirs] = [
             timed_query(&apis[0], query, end).await?.1,
             timed_query(&apis[1], query, end).await?.1,
@@ -179,9 +191,10 @@ fn outcome([ours, victoria, prometheus]: [f64; 3], took: &[Vec<Vec<f64>>; 3]) ->
         time("Prometheus", &took[1]),
         time("VictoriaMetrics", &took[2]),
     ];
-    rows.extend(QUERIES.iter().enumerate().map(|(index, (query, hours))| {
+    rows.extend(QUERIES.iter().enumerate().map(|(index, (name, (_, hours)))| {
         let of = |side: &[Vec<f64>]| side.iter().map(|medians| medians[index]).collect();
-        Row::new(format!("{query:.36} {hours}h"), "ms, vs. the faster peer")
+        let range = if *hours == 0 { "instant".to_owned() } else { format!("{hours} h") };
+        Row::new(format!("{name}, {range}, vs. the faster peer"), "ms")
             .samples(of(&took[0]), of(&best))
     }));
     let notes = vec![

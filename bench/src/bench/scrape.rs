@@ -3,7 +3,6 @@
 //! `BELLWETHER_TARGETS` sets the number of targets: 2,476 have a million series.
 
 mod exporters;
-pub(super) mod profiles;
 
 use std::{
     fs,

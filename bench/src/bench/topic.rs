@@ -156,12 +156,6 @@ impl Arrival {
         self.message.metadata().event_time.context("a message without an event time")
     }
 
-    /// Returns the message id: ledger, entry, partition and index in the batch.
-    pub(super) fn message_id(&self) -> (u64, u64, i32, i32) {
-        let id = self.message.message_id();
-        (id.ledger_id, id.entry_id, id.partition.unwrap_or_default(), id.batch_index())
-    }
-
     /// Returns a message of the same size for the peer to send.
     pub(super) fn sample(&self) -> Sample {
         let metadata = self.message.metadata();

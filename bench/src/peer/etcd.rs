@@ -1,7 +1,6 @@
-//! etcd with one or three members, at its defaults, on the disk under test.
+//! A member of an etcd cluster, at its defaults, on the disk under test.
 
 pub mod cluster;
-pub mod watch;
 
 use std::{path::Path, time::Duration};
 
@@ -14,7 +13,7 @@ use crate::{
     process::{Process, traced_command},
     wire::etcd::{
         PutRequest, RangeRequest, RangeResponse, StatusRequest, StatusResponse,
-        kv_client::KvClient, maintenance_client::MaintenanceClient, watch_client::WatchClient,
+        kv_client::KvClient, maintenance_client::MaintenanceClient,
     },
 };
 
@@ -41,38 +40,8 @@ pub async fn available() -> Result<std::path::PathBuf, Missing> {
 }
 
 impl Etcd {
-    /// Starts a member with its data in `data` and waits until it responds.
-    ///
-    /// # Errors
-    ///
-    /// Fails if it cannot be started.
-    pub async fn start(program: &Path, data: tempfile::TempDir) -> Result<Self> {
-        Self::start_under(&[], program, data).await
-    }
-
-    /// Like [`Self::start`], under the command prefix `tracer`.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the member cannot be started.
-    pub async fn start_under(
-        tracer: &[String],
-        program: &Path,
-        data: tempfile::TempDir,
-    ) -> Result<Self> {
-        let peer = format!("http://127.0.0.1:{}", free_port()?);
-        let mut etcd = Self::launch(tracer, program, data, |arguments| {
-            arguments.extend(["--listen-peer-urls", &peer].map(str::to_owned));
-            arguments.extend(["--initial-advertise-peer-urls", &peer].map(str::to_owned));
-            arguments.extend(["--initial-cluster".to_owned(), format!("default={peer}")]);
-        })?;
-        etcd.ready().await?;
-        Ok(etcd)
-    }
-
     /// Starts a member with the extra arguments that `more` adds, without waiting for it.
     fn launch(
-        tracer: &[String],
         program: &Path,
         data: tempfile::TempDir,
         more: impl FnOnce(&mut Vec<String>),
@@ -85,7 +54,7 @@ impl Etcd {
         command_line.extend(["--advertise-client-urls", &url].map(str::to_owned));
         command_line.extend(["--log-level", "error"].map(str::to_owned));
         more(&mut command_line);
-        let process = spawn(tracer, &command_line, &data)?;
+        let process = spawn(&[], &command_line, &data)?;
         Ok(Self { process, command_line, url, data })
     }
 
@@ -106,7 +75,7 @@ impl Etcd {
     /// Fails if it exits or the wait times out.
     pub async fn ready(&mut self) -> Result<()> {
         let client = self.client()?;
-        let ready = async || get(&mut client.clone(), b"ready", false).await.is_ok();
+        let ready = async || get(&mut client.clone(), b"ready").await.is_ok();
         self.process.until_ready(START_TIMEOUT, ready).await.map(drop)
     }
 
@@ -117,15 +86,6 @@ impl Etcd {
     /// Never fails for the URLs that this module generates.
     pub fn client(&self) -> Result<KvClient<Channel>> {
         Ok(KvClient::new(self.connection()?))
-    }
-
-    /// Returns a watch client with a new connection.
-    ///
-    /// # Errors
-    ///
-    /// Never fails for the URLs that this module generates.
-    pub fn watcher(&self) -> Result<WatchClient<Channel>> {
-        Ok(WatchClient::new(self.connection()?))
     }
 
     /// Returns the member's status, including its leader.
@@ -144,45 +104,12 @@ impl Etcd {
     fn connection(&self) -> Result<Channel> {
         Ok(Endpoint::from_shared(self.url.clone())?.connect_lazy())
     }
-
-    /// Returns the number of WAL fsyncs, from etcd's metrics.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the member does not respond.
-    pub async fn log_syncs(&self) -> Result<u64> {
-        self.count("etcd_disk_wal_fsync_duration_seconds_count").await
-    }
-
-    /// Returns one of etcd's counters, summed over all labels.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the member does not respond or has no such metric.
-    pub async fn count(&self, name: &str) -> Result<u64> {
-        let text = reqwest::get(format!("{}/metrics", self.url)).await?.text().await?;
-        count(&text, name).with_context(|| format!("etcd has no metric {name}"))
-    }
 }
 
 fn spawn(tracer: &[String], line: &[String], data: &tempfile::TempDir) -> Result<Process> {
     let mut command = traced_command(tracer, Path::new(&line[0]));
     command.args(&line[1..]);
     Process::start("etcd", &mut command, &data.path().join("etcd.log"))
-}
-
-#[expect(
-    clippy::cast_possible_truncation,
-    clippy::cast_sign_loss,
-    reason = "counters are integers"
-)]
-fn count(metrics: &str, name: &str) -> Option<u64> {
-    let values = metrics.lines().filter_map(|line| {
-        let rest = line.strip_prefix(name)?;
-        let of_name = rest.starts_with([' ', '{']);
-        of_name.then(|| rest.rsplit(' ').next()?.parse::<f64>().ok())?
-    });
-    values.map(|value| value as u64).reduce(|a, b| a + b)
 }
 
 /// Puts a value and returns its revision.
@@ -196,30 +123,12 @@ pub async fn put(client: &mut KvClient<Channel>, key: &[u8], value: Vec<u8>) -> 
     Ok(reply.header.context("etcd's response has no header")?.revision)
 }
 
-/// Reads one key, linearizably or, if `serializable`, from the member's local state.
+/// Reads one key linearizably.
 ///
 /// # Errors
 ///
 /// Returns etcd's error.
-pub async fn get(
-    client: &mut KvClient<Channel>,
-    key: &[u8],
-    serializable: bool,
-) -> Result<RangeResponse> {
-    let request = RangeRequest { key: key.to_vec(), serializable, ..RangeRequest::default() };
+pub async fn get(client: &mut KvClient<Channel>, key: &[u8]) -> Result<RangeResponse> {
+    let request = RangeRequest { key: key.to_vec() };
     Ok(client.range(request).await?.into_inner())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_count_is_read_from_the_metrics_over_all_labels() {
-        let text = "# TYPE a_count counter\na_count 42\na_counter 7\n\
-                    b_total{To=\"1\"} 1e+06\nb_total{To=\"2\"} 2\n";
-        assert_eq!(count(text, "a_count"), Some(42));
-        assert_eq!(count(text, "b_total"), Some(1_000_002));
-        assert_eq!(count("", "a_count"), None);
-    }
 }

@@ -11,6 +11,7 @@ pub fn to_json(report: &Report) -> Value {
     let mut value = json!({
         "number": report.number,
         "name": report.name,
+        "version": report.version,
         "pairs": report.pairs,
         "quick": report.quick,
         "seconds": report.took.as_secs_f64(),
@@ -32,7 +33,6 @@ pub fn to_json(report: &Report) -> Value {
 }
 
 fn row(row: &Row) -> Value {
-    let ratios = row.ratios();
     let (met, reason) = match row.verdict() {
         Verdict::Met => (Some(true), None),
         Verdict::Missed => (Some(false), None),
@@ -44,7 +44,10 @@ fn row(row: &Row) -> Value {
         "metric": row.metric,
         "ours": row.ours,
         "peer": row.peer,
-        "ratio": summary(&ratios).map(|s| json!({"median": s.median, "min": s.min, "max": s.max})),
+        "ratio": summary(&row.ratios()),
+        "previous": row.previous,
+        "ratio_to_previous": summary(&row.ratios_to_previous()),
+        "within_previous": row.is_within_previous(),
         "target": row.target.map(target),
         "met": met,
         "not_run": reason.or_else(|| row.not_run.clone()),
@@ -84,8 +87,9 @@ mod tests {
             Row::new("b", "x").not_run("why"),
         ];
         let report = Report {
-            number: 13,
-            name: "writes",
+            number: 4,
+            name: "checks",
+            version: "bellwether 1.0.0".to_owned(),
             outcome: Ok(Outcome { rows, ..Outcome::default() }),
             before: Baseline::default(),
             after: Baseline::default(),

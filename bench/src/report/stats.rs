@@ -1,7 +1,9 @@
 //! Median and range of small samples.
 
+use serde::{Deserialize, Serialize};
+
 /// Median and range of a set of samples.
-#[derive(Debug, Clone, Copy, PartialEq)]
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
 pub struct Summary {
     /// The median.
     pub median: f64,

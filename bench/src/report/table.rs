@@ -6,6 +6,7 @@ use super::{Outcome, Report, Row, Summary, Target, Verdict, summary};
 
 const HEADINGS: [&str; 8] =
     ["WORKLOAD", "METRIC", "OURS", "PEER", "RATIO", "SPREAD", "TARGET", "VERDICT"];
+const PREVIOUS_HEADINGS: [&str; 4] = ["PREVIOUS", "RATIO", "SPREAD", "VERDICT"];
 
 /// Renders the report as text: a heading, the rows and the notes.
 #[must_use]
@@ -22,15 +23,22 @@ pub fn render(report: &Report) -> String {
 
 fn scope(report: &Report) -> String {
     let quick = if report.quick { ", quick: for a first look only" } else { "" };
-    format!("{} pairs, {:.0} s{quick}", report.pairs, report.took.as_secs_f64())
+    format!("{}, {} pairs, {:.0} s{quick}", report.version, report.pairs, report.took.as_secs_f64())
 }
 
 fn body(outcome: &Outcome) -> String {
     let mut table = Table::new();
     table.load_style(NOTHING).set_content_arrangement(ContentArrangement::Disabled);
-    table.set_header(HEADINGS);
-    for row in &outcome.rows {
-        table.add_row(cells(row));
+    if outcome.rows.iter().all(|row| row.previous.is_empty()) {
+        table.set_header(HEADINGS);
+        for row in &outcome.rows {
+            table.add_row(cells(row));
+        }
+    } else {
+        table.set_header([HEADINGS.as_slice(), PREVIOUS_HEADINGS.as_slice()].concat());
+        for row in &outcome.rows {
+            table.add_row([cells(row), previous_cells(row)].concat());
+        }
     }
     let mut text: String = table.lines().map(|line| format!("{}\n", line.trim_end())).collect();
     if let Some(durability) = &outcome.durability {
@@ -56,6 +64,21 @@ fn cells(row: &Row) -> Vec<String> {
         spread.map_or_else(dash, range),
         row.target.map_or_else(dash, target),
         verdict(&row.verdict()),
+    ]
+}
+
+fn previous_cells(row: &Row) -> Vec<String> {
+    let ratios = summary(&row.ratios_to_previous());
+    let verdict = match row.is_within_previous() {
+        Some(true) => "ok".to_owned(),
+        Some(false) => "REGRESSED".to_owned(),
+        None => dash(),
+    };
+    vec![
+        summary(&row.previous).map_or_else(dash, |s| number(s.median)),
+        ratios.map_or_else(dash, |s| format!("{:.2}", s.median)),
+        ratios.map_or_else(dash, range),
+        verdict,
     ]
 }
 
@@ -86,7 +109,7 @@ fn verdict(verdict: &Verdict) -> String {
 }
 
 /// Formats a number with three significant digits, or with thousands separators from 1,000 up.
-pub(super) fn number(value: f64) -> String {
+pub(crate) fn number(value: f64) -> String {
     let size = value.abs();
     if size < 1_000.0 {
         let digits = if size >= 100.0 {

@@ -147,8 +147,8 @@ fn growth(all: &[Growth]) -> String {
     }
     let row = |growth: &Growth| {
         let number = |of: Option<f64>| of.map_or_else(|| "-".to_owned(), |of| format!("{of:.1}"));
-        let Growth { node, figure: value, trend, offence, .. } = growth;
-        let word = match (trend, offence) {
+        let Growth { node, figure: value, trend, allowed, offence } = growth;
+        let word = match (allowed, offence) {
             (None, _) => "not checked",
             (_, Some(_)) => "NO",
             _ => "yes",

@@ -26,6 +26,10 @@ pub(super) struct NodeUsage {
     pub(super) pid: u32,
     /// Resident memory, in bytes.
     pub(super) resident: u64,
+    /// Bytes allocated on the heap and not yet freed.
+    pub(super) allocated: u64,
+    /// RocksDB's memory, in bytes.
+    pub(super) rocksdb: u64,
     /// Number of open file descriptors.
     pub(super) descriptors: u64,
     pub(super) threads: u64,
@@ -41,10 +45,12 @@ impl fmt::Display for NodeUsage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { node, resident, descriptors, threads, files, bytes, leads, .. } = self;
         let (resident, bytes) = (resident >> 20, bytes >> 20);
+        let allocated = self.allocated >> 20;
+        let rocksdb = self.rocksdb >> 20;
         write!(
             f,
-            "{node} {resident} MiB, {descriptors} descriptors, {threads} threads, \
-             {files} files of {bytes} MiB, {leads} leads"
+            "{node} {resident} MiB resident, {allocated} allocated, {rocksdb} in RocksDB, \
+             {descriptors} descriptors, {threads} threads, {files} files of {bytes} MiB, {leads} leads"
         )
     }
 }
@@ -77,20 +83,28 @@ impl fmt::Display for Period {
 ///
 /// # Errors
 ///
-/// Fails if a node is not running or the cluster status is unavailable.
+/// Fails if a node is not running, or if its metrics or the cluster status are unavailable.
 pub(super) async fn costs(testbed: &Testbed) -> Result<Vec<NodeUsage>> {
     let cluster_status = testbed.cluster_status().await?;
-    let nodes = testbed.nodes().iter().enumerate();
-    nodes.map(|(n, node)| cost(node, &name(n), &cluster_status)).collect()
+    let mut all = Vec::new();
+    for (n, node) in testbed.nodes().iter().enumerate() {
+        all.push(cost(node, &name(n), &cluster_status).await?);
+    }
+    Ok(all)
 }
 
-fn cost(node: &Node, name: &str, cluster_status: &Value) -> Result<NodeUsage> {
+async fn cost(node: &Node, name: &str, cluster_status: &Value) -> Result<NodeUsage> {
     let pid = node.pid().with_context(|| format!("{name} is not running"))?;
+    let client = node.client();
+    let allocated = client.metric("bellwether_allocated_bytes").await? as u64;
+    let rocksdb = client.metric("bellwether_rocksdb_memory_bytes").await? as u64;
     let (files, bytes) = disk_usage(&node.data_dir());
     Ok(NodeUsage {
         node: name.to_owned(),
         pid,
         resident: process::resource_usage(pid)?.resident_bytes,
+        allocated,
+        rocksdb,
         descriptors: limits::open_file_count(node)?,
         threads: fs::read_dir(format!("/proc/{pid}/task"))?.count() as u64,
         files,

@@ -1,9 +1,8 @@
 //! Checks that a node's resource usage stays flat.
 //!
-//! At first, stores and caches are still filling: two column families with two 32 MiB memtables each, and a 64 MiB
-//! cache, take up to half an hour. For a process that ran throughout, the regression line over the second half gives
-//! the long-term trend. For a node that was restarted, the medians of the second and the last quarter are compared,
-//! since both come from young processes.
+//! At first, stores and caches are still filling, which takes up to half an hour. For a process that ran throughout,
+//! the regression line over the second half gives the long-term trend. For a node that was restarted, the medians of
+//! the second and the last quarter are compared, since both come from young processes.
 
 use serde::Serialize;
 
@@ -32,25 +31,40 @@ impl Allowance {
 struct UsageMetric {
     name: &'static str,
     of: fn(&NodeUsage) -> f64,
-    flat: Allowance,
+    /// `None` if the metric is only reported.
+    flat: Option<Allowance>,
     /// True if the metric resets when the process restarts.
     resets_on_restart: bool,
 }
 
-static METRICS: [UsageMetric; 5] = [
-    // The number of rows and actors is constant. The allowance covers one 32 MiB memtable being full or empty, out of
-    // about 200 MiB.
+static METRICS: [UsageMetric; 7] = [
+    // The number of rows and actors is constant. The allowance covers buffers that are full or empty, such as the
+    // history's unflushed samples.
     UsageMetric {
-        name: "memory, MiB",
+        name: "allocated, MiB",
+        of: |cost| cost.allocated as f64 / MIB,
+        flat: Some(Allowance { share: 0.1, more: 16.0 }),
+        resets_on_restart: true,
+    },
+    // Allocators retain freed pages and the binary is paged in gradually, so growth does not show a leak.
+    UsageMetric {
+        name: "resident, MiB",
         of: |cost| cost.resident as f64 / MIB,
-        flat: Allowance { share: 0.1, more: 16.0 },
+        flat: None,
+        resets_on_restart: true,
+    },
+    // Memtables and the block cache fill and empty within RocksDB's budget.
+    UsageMetric {
+        name: "RocksDB, MiB",
+        of: |cost| cost.rocksdb as f64 / MIB,
+        flat: None,
         resets_on_restart: true,
     },
     // At any sample, a few probes, client connections and compactions are in progress. Nothing else stays open.
     UsageMetric {
         name: "descriptors",
         of: |cost| cost.descriptors as f64,
-        flat: Allowance { share: 0.0, more: 16.0 },
+        flat: Some(Allowance { share: 0.0, more: 16.0 }),
         resets_on_restart: true,
     },
     // A node has up to 64 threads for blocking work, which are created on demand and then retained
@@ -58,7 +72,7 @@ static METRICS: [UsageMetric; 5] = [
     UsageMetric {
         name: "threads",
         of: |cost| cost.threads as f64,
-        flat: Allowance { share: 0.0, more: 64.0 },
+        flat: Some(Allowance { share: 0.0, more: 64.0 }),
         resets_on_restart: true,
     },
     // Tables are compacted when a column family has four at level 0, and a log remains until it is flushed to tables. A
@@ -66,7 +80,7 @@ static METRICS: [UsageMetric; 5] = [
     UsageMetric {
         name: "files",
         of: |cost| cost.files as f64,
-        flat: Allowance { share: 0.1, more: 16.0 },
+        flat: Some(Allowance { share: 0.1, more: 16.0 }),
         resets_on_restart: false,
     },
     // Changes are retained for an hour, events for a week, and slot outcomes for a month
@@ -74,7 +88,7 @@ static METRICS: [UsageMetric; 5] = [
     UsageMetric {
         name: "data, MiB",
         of: |cost| cost.bytes as f64 / MIB,
-        flat: Allowance { share: 0.2, more: 64.0 },
+        flat: Some(Allowance { share: 0.2, more: 64.0 }),
         resets_on_restart: false,
     },
 ];
@@ -126,7 +140,7 @@ pub(super) struct Growth {
     pub(super) node: String,
     pub(super) figure: &'static str,
     pub(super) trend: Option<Trend>,
-    /// Allowed increase over the early median; `None` if there are too few samples.
+    /// Allowed increase over the early median; `None` if there are too few samples, or the metric is only reported.
     pub(super) allowed: Option<f64>,
     /// The violation, if the metric is not flat.
     pub(super) offence: Option<String>,
@@ -155,7 +169,7 @@ fn growth(periods: &[Period], n: usize, usage_metric: &UsageMetric) -> Growth {
     pids.dedup();
     let node = costs().next().map(|(_, node_usage)| node_usage.node.clone()).unwrap_or_default();
     let trend = Trend::of(&points);
-    let allowed = trend.map(|trend| usage_metric.flat.of(trend.early));
+    let allowed = trend.zip(usage_metric.flat).map(|(trend, flat)| flat.of(trend.early));
     let by_line = usage_metric.resets_on_restart && pids.len() == 1;
     let problems = trend.zip(allowed).and_then(|(trend, limit)| violation(&trend, limit, by_line));
     let offence = problems.map(|problems| format!("{node}: {}: {problems}", usage_metric.name));
@@ -192,9 +206,20 @@ mod tests {
         assert_eq!(Trend::of(&hour(f64::from)[..MIN_SAMPLES - 1]), None);
     }
 
-    fn cost(pid: u32, resident: u64, files: u64) -> NodeUsage {
+    fn cost(pid: u32, allocated: u64, files: u64) -> NodeUsage {
         let node = "n1".to_owned();
-        NodeUsage { node, pid, resident, descriptors: 90, threads: 40, files, bytes: 0, leads: 5 }
+        NodeUsage {
+            node,
+            pid,
+            resident: 0,
+            allocated,
+            rocksdb: 0,
+            descriptors: 90,
+            threads: 40,
+            files,
+            bytes: 0,
+            leads: 5,
+        }
     }
 
     fn periods(of: impl Fn(u32) -> NodeUsage) -> Vec<Period> {
@@ -223,6 +248,19 @@ mod tests {
         assert_eq!(offences(&|n| cost(1, mib(170) + mib(n.min(30)) * 4, 30)), 0);
         assert_eq!(offences(&|n| cost(n / 6, mib(150) + mib(n % 6) * 20, 30)), 0);
         assert_eq!(offences(&|n| cost(n / 6, mib(200), 30 + u64::from(n))), 1);
+    }
+
+    #[test]
+    fn resident_and_rocksdb_memory_are_reported_but_not_checked() {
+        let warming = |n: u32| {
+            let bytes = u64::from(n) << 24;
+            NodeUsage { resident: bytes, rocksdb: bytes, ..cost(1, 1, 1) }
+        };
+        let (all, result) = check_growth(&periods(warming));
+        assert!(result.held());
+        let rising = all.iter().filter(|one| one.trend.is_some_and(|trend| trend.per_hour > 1.0));
+        let figures: Vec<&str> = rising.map(|one| one.figure).collect();
+        assert_eq!(figures, ["resident, MiB", "RocksDB, MiB"]);
     }
 
     #[test]

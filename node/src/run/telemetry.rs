@@ -13,7 +13,7 @@ use prometheus_client::{
 use raft::Shards;
 
 use super::{memory::Memory, span_export::SpanMetrics};
-use crate::kinds::KINDS;
+use crate::{ALLOCATOR, kinds::KINDS};
 
 /// The node's metrics, except those of the API.
 #[derive(Clone, Default)]
@@ -60,6 +60,7 @@ impl NodeMetrics {
         own.register("build", "Version of the running binary", Info::new(version));
         registry.register_collector(Box::new(Syncs(shards.clone())));
         registry.register_collector(Box::new(Guards(shards.clone(), memory.clone())));
+        registry.register_collector(Box::new(MemoryUsage(shards.clone())));
         registry.register_collector(Box::new(history.clone()));
         registry.register_collector(Box::new(pager.clone()));
         registry.register_collector(Box::new(analyzer.clone()));
@@ -126,6 +127,34 @@ impl Collector for Guards {
         }
         Ok(())
     }
+}
+
+/// The memory in use. Unlike resident memory, it excludes freed pages that an allocator retains.
+struct MemoryUsage(Shards);
+
+impl std::fmt::Debug for MemoryUsage {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("MemoryUsage")
+    }
+}
+
+impl Collector for MemoryUsage {
+    fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> Result<(), std::fmt::Error> {
+        let help =
+            "Bytes allocated on the heap and not yet freed, without RocksDB and other C libraries";
+        gauge(&mut encoder, "bellwether_allocated_bytes", help, allocated_bytes())?;
+        let help = "Memory used by RocksDB's memtables, block cache and table readers";
+        let store = i64::try_from(self.0.store_memory_usage()).unwrap_or(i64::MAX);
+        gauge(&mut encoder, "bellwether_rocksdb_memory_bytes", help, store)
+    }
+}
+
+/// Returns the bytes that Rust code has allocated and not yet freed.
+fn allocated_bytes() -> i64 {
+    let totals = ALLOCATOR.count().all_time;
+    // The threads' counters are read one after another, so a free can be seen without its allocation.
+    let allocated = totals.alloc.saturating_sub(totals.dealloc);
+    i64::try_from(allocated).unwrap_or(i64::MAX)
 }
 
 /// The restarts of each supervised task that has started.
@@ -233,6 +262,15 @@ fn cpu_ticks(fields: &[&str]) -> Option<u64> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn allocated_bytes_fall_when_another_thread_frees_them() {
+        // Far more than concurrent tests allocate. The pages are never touched.
+        let buffer = std::hint::black_box(Vec::<u8>::with_capacity(1 << 30));
+        assert!(allocated_bytes() > 1 << 29);
+        std::thread::spawn(move || drop(buffer)).join().unwrap();
+        assert!(allocated_bytes() < 1 << 29);
+    }
 
     #[test]
     fn cpu_ticks_do_not_overflow_32_bits() {

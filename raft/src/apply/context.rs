@@ -17,7 +17,7 @@ use crate::{
     store::{
         disk::{Batch, Space, View, Write},
         keys::{Keys, Kind},
-        record::{Record, encode},
+        record::{Record, decode, encode, format_key},
     },
 };
 
@@ -220,13 +220,25 @@ impl<'a> Context<'a> {
     /// Returns the stored reply if this request was seen before.
     pub(crate) fn stored_reply(&self, id: &str) -> io::Result<Option<Reply>> {
         let Some(id) = self.state.requests.stored_id(id) else { return Ok(None) };
-        Ok(self.state.requests.get(id, &self.keys.text(Kind::Request, id))?)
+        let key = self.keys.text(Kind::Request, id);
+        // The first attempt may be in this entry too.
+        let pending = self.pending_writes().iter().find_map(|write| match write {
+            Write::Put(Space::State, written, bytes) if *written == key => Some(bytes.clone()),
+            _ => None,
+        });
+        let stored = if pending.is_some() { pending } else { self.view.get(Space::State, &key)? };
+        let Some(bytes) = stored else {
+            let detail = format!("record at key {} is missing", format_key(&key));
+            return Err(io::Error::new(io::ErrorKind::InvalidData, detail));
+        };
+        let StoredRequest { reply, .. } = decode(&key, &bytes)?;
+        Ok(Some(reply))
     }
 
     pub(crate) fn store_request(&mut self, id: &str, outcome: &StoredRequest) {
         let key = self.keys.text(Kind::Request, id);
         let stored = encode(&key, outcome);
-        self.state.requests.insert(id, outcome.at, &stored);
+        self.state.requests.insert(id, outcome.at, stored.len());
         self.batch.put(Space::State, key, stored);
     }
 

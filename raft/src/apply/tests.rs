@@ -20,6 +20,7 @@ mod nodes;
 mod parents;
 mod push;
 mod replay;
+mod requests;
 mod restart_lock;
 mod rules;
 mod sinks;
@@ -370,14 +371,24 @@ proptest! {
     #[test]
     fn coverage_needs_no_records_from_before_its_period(script in any_script()) {
         let log = run(&script);
-        for row in log.state.resources.values() {
-            let ledger = &row.state.ledger;
-            let to = ledger.watermark(log.state.head.time);
-            let slots = (0..=ledger.next()).rev().take(20).map(|slot| ledger.epoch().due(slot));
-            for since in slots.chain([model::ShardTime(0), ledger.epoch().start]) {
-                let (epochs, runs) = crate::state::ledger(&log.disk, log.keys, row, since).unwrap();
-                let found = model::coverage::Coverage::of(&epochs, &runs, since, to);
-                prop_assert_eq!(Some(found), log.coverage_since(row.id().as_str(), since));
+        let now = log.state.head.time;
+        let rows: Vec<&model::Resource> = log.state.resources.values().map(|row| &**row).collect();
+        let mut starts: Vec<_> = (0..=20).map(|step| ShardTime(now.0 * step / 20)).collect();
+        for ledger in rows.iter().map(|row| &row.state.ledger) {
+            starts.push(ledger.epoch().start);
+            starts.extend((0..=ledger.next()).rev().take(20).map(|slot| ledger.epoch().due(slot)));
+        }
+        for since in starts {
+            let mut found = Vec::new();
+            let read = crate::state::ledgers(&log.disk, log.keys, &rows, since, |row, epochs, runs| {
+                let to = row.state.ledger.watermark(now);
+                let coverage = model::coverage::Coverage::of(&epochs, &runs, since, to);
+                found.push((row.id().clone(), coverage));
+            });
+            read.unwrap();
+            prop_assert_eq!(found.len(), rows.len());
+            for (id, coverage) in found {
+                prop_assert_eq!(Some(coverage), log.coverage_since(id.as_str(), since));
             }
         }
     }

@@ -11,8 +11,10 @@ pub struct KvChange {
     /// If set, the change is valid only in this term of `meta`, which fences off a deposed leader.
     pub term: Option<Term>,
     /// Active records, which every node also holds in memory. `None` deletes a record.
+    #[serde(with = "crate::base::bytes")]
     pub active: Vec<(String, Option<Arc<[u8]>>)>,
     /// Archived records, which are stored on disk only. From rules version 9 on, an empty value deletes a record.
+    #[serde(with = "crate::base::bytes")]
     pub archived: Vec<(String, Arc<[u8]>)>,
     /// Deletes the archived records before this key.
     pub delete_archived_before: Option<String>,
@@ -24,8 +26,10 @@ pub struct KvSwap {
     /// The record's key.
     pub key: String,
     /// The value that the caller read.
+    #[serde(with = "crate::base::bytes")]
     pub before: Option<Arc<[u8]>>,
     /// The new value.
+    #[serde(with = "crate::base::bytes")]
     pub after: Option<Arc<[u8]>>,
 }
 
@@ -43,5 +47,6 @@ pub struct KvFence {
     /// The record's key.
     pub key: String,
     /// The value that the caller wrote last.
+    #[serde(with = "crate::base::bytes")]
     pub value: Arc<[u8]>,
 }

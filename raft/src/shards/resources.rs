@@ -5,6 +5,7 @@ use std::sync::Arc;
 use futures_util::future::BoxFuture;
 use model::{
     HealthStatus, Millis, Resource, ResourceId, Sequence, ShardId,
+    coverage::Coverage,
     event::{ACTION_RULES, ActionUpdate},
     health::{ESTIMATE_RULES, Estimates},
     rollup::ClusterHealth,
@@ -17,8 +18,10 @@ use crate::{
     command::{Backfill, Command, Envelope, Push, Registration, Removal},
     group::batcher::Committed,
     groups::query::{Consistency, CoverageReport, ListQuery, Page, Read, ReadFreshness, Row},
-    state::OutboxRecord,
+    state::{Filter, OutboxRecord},
 };
+
+type MissedChecks = Vec<(ResourceId, Coverage)>;
 
 impl Shards {
     /// Proposes a command to a shard's leader and waits until it is applied.
@@ -232,6 +235,18 @@ impl Shards {
         within: &'a Selector,
     ) -> BoxFuture<'a, Result<Read<Option<CoverageReport>>, ReadError>> {
         Box::pin(self.groups().coverage(since, None, within))
+    }
+
+    /// Returns the matching resources that missed checks in the last `since`, each with its own coverage.
+    ///
+    /// # Errors
+    /// See [`Shards::coverage`].
+    pub fn missed_checks<'a>(
+        &'a self,
+        since: Millis,
+        filter: &'a Filter,
+    ) -> BoxFuture<'a, Result<Read<MissedChecks>, ReadError>> {
+        Box::pin(self.groups().missed_checks(since, filter))
     }
 
     /// Returns the maximum staleness over all shards: the time without quorum contact, or without progress because the

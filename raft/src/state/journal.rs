@@ -19,6 +19,7 @@ pub struct JournalEntry {
     /// The group's wall clock.
     pub at: WallTime,
     /// Batches of samples, as they were proposed.
+    #[serde(with = "crate::base::bytes")]
     pub batches: Vec<Arc<[u8]>>,
     /// The resource updates, in order.
     pub readings: Vec<ResourceUpdate>,
@@ -138,7 +139,7 @@ impl Record for Forwarded {
 
 /// Series and values that later samples refer to, in an encoding that only the TSDB reads.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Keyframe(pub(crate) Arc<[u8]>);
+pub(crate) struct Keyframe(#[serde(with = "crate::base::bytes")] pub(crate) Arc<[u8]>);
 
 impl Record for Keyframe {
     const VERSION: u8 = 1;

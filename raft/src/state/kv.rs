@@ -92,10 +92,14 @@ fn first_segment(key: &str) -> &str {
 
 /// The value of a record.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct KvValue(pub(crate) Arc<[u8]>);
+pub(crate) struct KvValue(#[serde(with = "crate::base::bytes")] pub(crate) Arc<[u8]>);
 
 impl Record for KvValue {
     const VERSION: u8 = 1;
+
+    fn size_hint(&self) -> usize {
+        16 + self.0.len()
+    }
 }
 
 impl Record for RemovedResource {

@@ -237,7 +237,7 @@ fn load_latest(view: &dyn View, keys: Keys, state: &mut State) -> io::Result<()>
 fn load_requests(view: &dyn View, keys: Keys, state: &mut State) -> io::Result<()> {
     each(view, keys, Kind::Request, |id, key, bytes| {
         let StoredRequest { at, .. } = decode(key, bytes)?;
-        state.requests.insert(&id, at, bytes);
+        state.requests.insert(&id, at, bytes.len());
         Ok(())
     })
 }

@@ -3,8 +3,8 @@
 //! A request id consists of the idempotency key, a line break and the digest of the request. The same key with another
 //! digest is a different request that reuses the key.
 //!
-//! Invariant: replies are held in encoded form. There can be very many, few are ever read again, and a reply can
-//! contain a whole resource.
+//! Invariant: memory has the id of every reply in the store, but not the reply. There can be very many, few are ever
+//! read again, and a reply can contain a whole resource.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -15,10 +15,7 @@ use std::{
 use model::{Millis, ShardTime};
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    command::Reply,
-    store::record::{Damaged, Record, decode},
-};
+use crate::{command::Reply, store::record::Record};
 
 /// The separator before the digest in a request id.
 const DIGEST_SEPARATOR: char = '\n';
@@ -34,11 +31,12 @@ impl Record for StoredRequest {
     const VERSION: u8 = 3;
 }
 
-/// Replies by request id, and in an expiry order that is the same on restarted replicas.
+/// The ids of the stored replies, by name and in an expiry order that is the same on restarted replicas.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Requests {
-    by_id: BTreeMap<Arc<str>, Box<[u8]>>,
-    order: BTreeSet<(ShardTime, Arc<str>)>,
+    ids: BTreeSet<Arc<str>>,
+    /// The encoded size of each reply.
+    order: BTreeMap<(ShardTime, Arc<str>), usize>,
     /// The total encoded size, which is the same on every replica.
     bytes: usize,
 }
@@ -48,14 +46,14 @@ impl Requests {
     pub(crate) const RETENTION: Millis = Millis::from_secs(600);
     /// Maximum number of replies.
     pub(crate) const MAX_COUNT: usize = 100_000;
-    /// Maximum total size. Large declarations that are constantly repeated would otherwise fill the memory within the
+    /// Maximum total size. Large declarations that are constantly repeated would otherwise fill the disk within the
     /// retention.
     pub(crate) const MAX_BYTES: usize = 32 << 20;
 
     /// Returns the id under which a request's reply is stored. Ids from the first release had no digest.
     pub(crate) fn stored_id<'a>(&self, id: &'a str) -> Option<&'a str> {
         let name = id.split_once(DIGEST_SEPARATOR).map(|(name, _)| name);
-        [Some(id), name].into_iter().flatten().find(|id| self.by_id.contains_key(*id))
+        [Some(id), name].into_iter().flatten().find(|id| self.ids.contains(*id))
     }
 
     /// Returns true if the same key is stored with another digest.
@@ -63,36 +61,28 @@ impl Requests {
         let Some((name, _)) = id.split_once(DIGEST_SEPARATOR) else { return false };
         let begin = &id[..=name.len()];
         let from = (Bound::Included(begin), Bound::Unbounded);
-        let held = self.by_id.range::<str, _>(from).next();
-        held.is_some_and(|(held, _)| held.starts_with(begin) && **held != *id)
+        let held = self.ids.range::<str, _>(from).next();
+        held.is_some_and(|held| held.starts_with(begin) && **held != *id)
     }
 
-    /// Returns the stored reply. `key` is its key in the store.
-    ///
-    /// # Errors
-    /// The record is damaged.
-    pub(crate) fn get(&self, id: &str, key: &[u8]) -> Result<Option<Reply>, Damaged> {
-        let stored = self.by_id.get(id).map(|bytes| decode::<StoredRequest>(key, bytes));
-        Ok(stored.transpose()?.map(|stored| stored.reply))
-    }
-
-    /// Adds the encoded reply of a request applied at `at`.
-    pub(crate) fn insert(&mut self, id: &str, at: ShardTime, stored: &[u8]) {
+    /// Lists the reply of a request applied at `at`. `size` is that of its record.
+    pub(crate) fn insert(&mut self, id: &str, at: ShardTime, size: usize) {
         let id = Arc::<str>::from(id);
-        self.bytes += stored.len();
-        self.order.insert((at, Arc::clone(&id)));
-        self.by_id.insert(id, stored.into());
+        self.bytes += size;
+        self.order.insert((at, Arc::clone(&id)), size);
+        self.ids.insert(id);
     }
 
     /// Removes one reply that has expired or exceeds a limit.
     pub(crate) fn expire(&mut self, now: ShardTime) -> Option<Arc<str>> {
-        let (at, _) = self.order.first()?;
-        let too_many = self.by_id.len() > Self::MAX_COUNT || self.bytes > Self::MAX_BYTES;
+        let ((at, _), _) = self.order.first_key_value()?;
+        let too_many = self.ids.len() > Self::MAX_COUNT || self.bytes > Self::MAX_BYTES;
         if now.since(*at) < Self::RETENTION && !too_many {
             return None;
         }
-        let (_, id) = self.order.pop_first()?;
-        self.bytes -= self.by_id.remove(&id).map_or(0, |stored| stored.len());
+        let ((_, id), size) = self.order.pop_first()?;
+        self.ids.remove(&id);
+        self.bytes -= size;
         Some(id)
     }
 }
@@ -100,13 +90,8 @@ impl Requests {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::store::record::encode;
 
-    const KEY: &[u8] = b"key";
-
-    fn stored(at: u64) -> Vec<u8> {
-        encode(KEY, &StoredRequest { at: ShardTime(at), reply: Reply::Done })
-    }
+    const SIZE: usize = 7;
 
     fn expired(requests: &mut Requests, now: u64) -> Vec<String> {
         let next = || requests.expire(ShardTime(now)).map(|id| id.to_string());
@@ -117,13 +102,13 @@ mod tests {
     fn semantics_17_replies_are_retained_for_ten_minutes_and_expire_oldest_first() {
         let mut requests = Requests::default();
         for (id, at) in [("b", 2), ("a", 1), ("c", 2)] {
-            requests.insert(id, ShardTime(at), &stored(at));
+            requests.insert(id, ShardTime(at), SIZE);
         }
-        assert_eq!(requests.get("a", KEY), Ok(Some(Reply::Done)));
+        assert_eq!(requests.stored_id("a"), Some("a"));
         let retained = Requests::RETENTION.0;
         assert!(expired(&mut requests, retained).is_empty());
         assert_eq!(expired(&mut requests, retained + 1), ["a"]);
-        assert_eq!(requests.get("a", KEY), Ok(None));
+        assert_eq!(requests.stored_id("a"), None);
         assert_eq!(expired(&mut requests, retained + 2), ["b", "c"]);
         assert_eq!(requests.bytes, 0);
     }
@@ -132,7 +117,7 @@ mod tests {
     fn semantics_17_a_key_belongs_to_one_request() {
         let mut requests = Requests::default();
         for id in ["put a k\n11", "put a old"] {
-            requests.insert(id, ShardTime(1), &stored(1));
+            requests.insert(id, ShardTime(1), SIZE);
         }
         for (id, held, another) in [
             ("put a k\n11", Some("put a k\n11"), false),
@@ -155,23 +140,13 @@ mod tests {
     fn replies_are_bounded_by_count_and_size() {
         let mut requests = Requests::default();
         for n in 0..=Requests::MAX_COUNT {
-            requests.insert(&format!("{n:07}"), ShardTime(1), &stored(1));
+            requests.insert(&format!("{n:07}"), ShardTime(1), SIZE);
         }
         assert_eq!(expired(&mut requests, 1), ["0000000"]);
         let mut requests = Requests::default();
-        let large = vec![0; Requests::MAX_BYTES / 4];
         for id in ["a", "b", "c", "d", "e", "f"] {
-            requests.insert(id, ShardTime(1), &large);
+            requests.insert(id, ShardTime(1), Requests::MAX_BYTES / 4);
         }
         assert_eq!(expired(&mut requests, 1), ["a", "b"]);
-    }
-
-    #[test]
-    fn a_damaged_reply_is_an_error() {
-        let mut requests = Requests::default();
-        let mut bytes = stored(1);
-        bytes[1] ^= 1;
-        requests.insert("a", ShardTime(1), &bytes);
-        assert!(requests.get("a", KEY).is_err());
     }
 }

@@ -1,21 +1,22 @@
-//! Reads the stored history of a resource: its slots and its health timeline.
+//! Reads the stored health timeline of a resource.
 
 use std::{
+    collections::BTreeMap,
     io,
     ops::{ControlFlow, Range},
 };
 
 use model::{
     Millis, Resource, ResourceId, ShardTime, WallTime,
-    coverage::EpochSpan,
-    slots::{ClosedEpoch, Run, SlotResult},
+    slots::SlotResult,
     uptime::{Mark, Span, timeline},
 };
 
-use super::{Head, LeaderlessPeriod};
+use super::{Head, LeaderlessPeriod, ledgers};
 use crate::store::{
     disk::{Space, View},
-    keys::{Keys, Kind, after},
+    keys::{Keys, Kind},
+    ranges::{read_last, read_ranges},
     record::{Record, decode},
 };
 
@@ -36,25 +37,56 @@ impl<'a> TimelineReader<'a> {
     }
 
     pub(crate) fn read(&self, row: &Resource, period: &Range<WallTime>) -> io::Result<Vec<Span>> {
-        let Self { view, keys, .. } = *self;
-        let (first, start) =
-            (keys.resource(Kind::Mark, row.id()), keys.mark(row.id(), period.start));
-        let in_force = view
-            .last(Space::State, &first, &start)?
-            .map(|(key, bytes)| decode::<Mark>(&key, &bytes));
-        let mut marks = Vec::from_iter(in_force.transpose()?);
-        marks.extend(between::<Mark>(view, &start, &keys.mark(row.id(), period.end))?);
-        if !row.spec.check.is_probed() {
-            return Ok(timeline(&marks, &self.leaderless, period));
-        }
-        // The ledger records the unchecked periods of a probed resource more precisely.
-        let (epochs, runs) = ledger(view, keys, row, ShardTime(0))?;
-        let missed = runs.iter().filter(|run| matches!(run.ended, SlotResult::Missed(_)));
-        let unchecked = missed.filter_map(|run| {
-            let epoch = epochs.iter().find(|span| span.epoch.number == run.epoch)?.epoch;
-            Some(self.wall_time(epoch.due(run.from))..self.wall_time(epoch.due(run.to)))
+        Ok(self.read_all(&[row], period)?.into_iter().flatten().collect())
+    }
+
+    /// Returns the timeline of each row. They must be sorted by id, as their keys are, so that neighbours share seeks.
+    pub(crate) fn read_all(
+        &self,
+        rows: &[&Resource],
+        period: &Range<WallTime>,
+    ) -> io::Result<Vec<Vec<Span>>> {
+        let marks = self.marks(rows, period)?;
+        let missed = self.missed_periods(rows)?;
+        let timelines = rows.iter().zip(marks).map(|(row, marks)| {
+            // The ledger records the unchecked periods of a probed resource more precisely.
+            let unchecked = missed.get(row.id()).unwrap_or(&self.leaderless);
+            timeline(&marks, unchecked, period)
         });
-        Ok(timeline(&marks, &unchecked.collect::<Vec<_>>(), period))
+        Ok(timelines.collect())
+    }
+
+    /// Returns each row's mark that is in force at the start of a period, and those within it.
+    fn marks(&self, rows: &[&Resource], period: &Range<WallTime>) -> io::Result<Vec<Vec<Mark>>> {
+        let Self { view, keys, .. } = *self;
+        let start = |row: &Resource| keys.mark(row.id(), period.start);
+        let before: Vec<_> =
+            rows.iter().map(|row| keys.resource(Kind::Mark, row.id())..start(row)).collect();
+        let within: Vec<_> =
+            rows.iter().map(|row| start(row)..keys.mark(row.id(), period.end)).collect();
+        let in_force = read_last::<Mark>(view, &before)?;
+        let mut marks: Vec<Vec<Mark>> = in_force.into_iter().map(Vec::from_iter).collect();
+        read_ranges::<Mark>(view, &within, |index, later| marks[index].extend(later))?;
+        Ok(marks)
+    }
+
+    /// Returns the periods in which each probed resource missed its checks.
+    fn missed_periods(
+        &self,
+        rows: &[&Resource],
+    ) -> io::Result<BTreeMap<ResourceId, Vec<Range<WallTime>>>> {
+        let probed: Vec<_> =
+            rows.iter().copied().filter(|row| row.spec.check.is_probed()).collect();
+        let mut periods = BTreeMap::new();
+        ledgers(self.view, self.keys, &probed, ShardTime(0), |row, epochs, runs| {
+            let missed = runs.iter().filter(|run| matches!(run.ended, SlotResult::Missed(_)));
+            let unchecked = missed.filter_map(|run| {
+                let epoch = epochs.iter().find(|span| span.epoch.number == run.epoch)?.epoch;
+                Some(self.wall_time(epoch.due(run.from))..self.wall_time(epoch.due(run.to)))
+            });
+            periods.insert(row.id().clone(), unchecked.collect());
+        })?;
+        Ok(periods)
     }
 
     pub(crate) fn wall_time(&self, at: ShardTime) -> WallTime {
@@ -63,52 +95,6 @@ impl<'a> TimelineReader<'a> {
         let at = head.clock.without_refuted(at);
         wall.minus(time.since(at)).plus(Millis(at.0.saturating_sub(time.0)))
     }
-}
-
-/// Returns a resource's schedules and the outcomes of their slots. Those before `since` may be missing, so that a
-/// resource whose outcome has not changed since then needs no read.
-pub(crate) fn ledger(
-    view: &dyn View,
-    keys: Keys,
-    row: &Resource,
-    since: ShardTime,
-) -> io::Result<(Vec<EpochSpan>, Vec<Run>)> {
-    let ledger = &row.state.ledger;
-    let number = ledger.epoch().number;
-    let open_from = ledger.open().map_or(ledger.next(), |open| open.from);
-    let first = ledger.epoch().first_at_or_after(since);
-    let mut closed_epochs: Vec<ClosedEpoch> = Vec::new();
-    let mut runs: Vec<Run> = Vec::new();
-    if number > 0 && since <= ledger.epoch().start {
-        closed_epochs = stored(view, keys, Kind::Epoch, row.id())?;
-        runs = stored(view, keys, Kind::Run, row.id())?;
-    } else if first < open_from {
-        let end = after(&keys.resource(Kind::Run, row.id()));
-        runs = between(view, &keys.run(row.id(), number, first), &end)?;
-    }
-    let mut epochs: Vec<EpochSpan> = closed_epochs
-        .into_iter()
-        .filter(|closed| closed.epoch.number < number)
-        .map(|closed| EpochSpan { epoch: closed.epoch, slots: Some(closed.slots) })
-        .collect();
-    epochs.push(EpochSpan { epoch: *ledger.epoch(), slots: None });
-    // Runs closed or backfilled after the row was copied would overlap its open run.
-    runs.retain(|run| (run.epoch, run.from) < (number, open_from));
-    if let Some(last) = runs.last_mut().filter(|last| last.epoch == number) {
-        last.to = last.to.min(open_from);
-    }
-    runs.extend(ledger.open().copied());
-    Ok((epochs, runs))
-}
-
-fn stored<R: Record>(
-    view: &dyn View,
-    keys: Keys,
-    kind: Kind,
-    id: &ResourceId,
-) -> io::Result<Vec<R>> {
-    let from = keys.resource(kind, id);
-    between(view, &from, &after(&from))
 }
 
 /// Returns the records with `from <= key < to`.

@@ -3,6 +3,7 @@
 //! It has two implementations: RocksDB, and an in-memory disk for tests and simulation that loses unsynced writes in a
 //! simulated crash.
 
+mod budget;
 mod cause;
 mod current;
 mod memory;
@@ -126,6 +127,11 @@ pub trait Disk: View + 'static {
 
     /// Returns the size of the unflushed memtables in bytes.
     fn unflushed(&self) -> u64 {
+        0
+    }
+
+    /// Returns the bytes of memory in memtables, the block cache and table readers.
+    fn memory_usage(&self) -> u64 {
         0
     }
 

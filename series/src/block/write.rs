@@ -18,8 +18,8 @@ use crate::{
     codec::{Writer, column, row::Rows},
 };
 
-/// With fewer floats, column encoding is not worth its header size and analysis time.
-const MIN_COLUMN_FLOATS: usize = 64;
+/// With fewer floats, the headers of the two columns cost more than rows, which take at least two bytes per sample.
+const MIN_COLUMN_FLOATS: usize = 32;
 const MAX_CHUNK_HISTOGRAMS: usize = 128;
 /// Large files are synced incrementally, so that syncing the Raft logs never waits behind a whole file.
 const SYNC_INTERVAL_BYTES: u64 = 4 << 20;

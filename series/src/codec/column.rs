@@ -5,7 +5,7 @@
 
 use std::ops::Range;
 
-use pco::{ChunkConfig, data_types::Number, standalone};
+use pco::{ChunkConfig, DeltaSpec, ModeSpec, data_types::Number, standalone};
 
 use super::{Corrupt, Reader, Writer};
 
@@ -13,10 +13,21 @@ const CONSTANT: u8 = 0;
 const DECIMAL: u8 = 1;
 const BINARY: u8 = 2;
 
+/// Shorter columns are stored as differences, which suit timestamps and counters. Searching for the best encoding
+/// means several trial compressions, and compaction soon rewrites most short columns.
+const MIN_ANALYZED_NUMBERS: usize = 64;
+
 pub(super) const SCALES: [f64; 10] = [1.0, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9];
 
 pub(crate) fn compress<T: Number>(numbers: &[T]) -> Vec<u8> {
-    standalone::simple_compress(numbers, &ChunkConfig::default()).expect("the defaults are valid")
+    let config = if numbers.len() < MIN_ANALYZED_NUMBERS {
+        ChunkConfig::default()
+            .with_mode_spec(ModeSpec::Classic)
+            .with_delta_spec(DeltaSpec::TryConsecutive(1))
+    } else {
+        ChunkConfig::default()
+    };
+    standalone::simple_compress(numbers, &config).expect("both configurations are valid")
 }
 
 /// Decodes the first `count` numbers.

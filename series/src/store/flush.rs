@@ -20,7 +20,7 @@ impl Store {
         self.write_flushing_head()?;
         {
             let mut inner = self.inner.write();
-            inner.flushing = Some(Arc::new(inner.head.take()));
+            inner.flushing = Some(Arc::new(std::mem::take(&mut inner.head)));
         }
         self.write_flushing_head()
     }

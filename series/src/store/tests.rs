@@ -95,6 +95,31 @@ fn floats_and_histograms_of_several_days_are_all_stored() {
 }
 
 #[test]
+fn five_minutes_of_frequent_scrapes_are_stored_exactly_in_under_two_bytes_per_sample() {
+    let directory = tempfile::tempdir().unwrap();
+    let store = Store::open(directory.path()).unwrap();
+    let scrapes = |number: i32| {
+        let value = move |step: i32| match number % 10 {
+            0 => f64::from(step).sqrt(),
+            1 | 2 => f64::from(step * step + number) / 100.0,
+            _ => f64::from(number),
+        };
+        (0..60).map(move |step| (i64::from(step) * 5_000, value(step)))
+    };
+    for number in 0..100 {
+        put(&store, &format!("m{number}"), scrapes(number));
+    }
+    store.flush().unwrap();
+    let store = Store::open(directory.path()).unwrap();
+    for number in 0..100 {
+        let (samples, _) = read(&store, &format!("m{number}"));
+        assert!(samples.floats().eq(scrapes(number)), "m{number}");
+    }
+    let usage = store.usage();
+    assert!(usage.disk_bytes < 2 * usage.samples, "{} bytes", usage.disk_bytes);
+}
+
+#[test]
 fn a_label_that_is_absent_has_the_empty_value() {
     let directory = tempfile::tempdir().unwrap();
     let (store, mut batch) = (Store::open(directory.path()).unwrap(), Batch::default());

@@ -5,7 +5,7 @@ mod send;
 #[cfg(test)]
 mod tests;
 
-use series::{Datum, Exemplar, Labels, Metadata, NAME, Packer};
+use series::{Batch, Datum, Exemplar, Labels, Metadata, NAME, Packer};
 
 use crate::{
     DecodeError, Decoded,
@@ -75,7 +75,8 @@ pub(crate) fn read(version: Version, message: &[u8]) -> Result<Decoded, DecodeEr
         packer: Packer::default(),
         described: "",
     };
-    let mut decoded = Decoded::default();
+    // The floats of version 1.0 take slightly less space in a batch than in the message.
+    let mut decoded = Decoded::from(Batch::with_capacity(message.len()));
     fields(message, |number, field| match (version, number, field) {
         (Version::V2, 4, Field::Bytes(_)) if reader.symbols.len() >= MAX_SYMBOLS => {
             Err(DecodeError::TooLarge(MAX_BODY_BYTES))

@@ -269,6 +269,9 @@ fn unchecked<'a>(
     resources: &ResourceView<'_>,
     now: Now,
 ) -> Vec<&'a Arc<Resource>> {
+    if !rows.iter().any(|row| is_unchecked(row)) {
+        return Vec::new();
+    }
     // Resources are UNKNOWN until their first check, which needs no alert record. A clock jump must not resolve an
     // alert.
     let alerted = dispatcher

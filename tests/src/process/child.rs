@@ -71,21 +71,8 @@ impl Process {
     ///
     /// Fails if the process has exited or `/proc` is not available.
     pub fn proportional_bytes(&self) -> Result<u64> {
-        self.memory_bytes("Pss:")
-    }
-
-    /// Returns the resident memory without mapped files, such as the executable.
-    ///
-    /// # Errors
-    ///
-    /// Same as [`Self::proportional_bytes`].
-    pub fn anonymous_bytes(&self) -> Result<u64> {
-        self.memory_bytes("Anonymous:")
-    }
-
-    fn memory_bytes(&self, field: &str) -> Result<u64> {
         let text = fs::read_to_string(format!("/proc/{}/smaps_rollup", self.pid()))?;
-        let line = text.lines().find(|line| line.starts_with(field)).context("no such field")?;
+        let line = text.lines().find(|line| line.starts_with("Pss:")).context("no Pss field")?;
         let kilobytes: u64 = line.split_whitespace().nth(1).context("it is empty")?.parse()?;
         Ok(kilobytes * 1024)
     }

@@ -1,4 +1,4 @@
-//! Rate limiting of a client that floods the node. The `flood` benchmark measures the latency that others see.
+//! Rate limiting of a client that floods the node.
 
 use std::time::{Duration, Instant};
 

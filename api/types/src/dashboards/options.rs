@@ -134,6 +134,6 @@ pub struct Link {
     pub name: String,
     /// HTTP(S) URL. `${NAME}` is a label of the exemplar or its series, such as `${trace_id}`. An exemplar without that
     /// label does not get the link.
-    #[schema(max_length = 2_000)]
+    #[schema(max_length = 2_000, pattern = "^https?://")]
     pub url: String,
 }

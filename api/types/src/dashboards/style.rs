@@ -1,7 +1,10 @@
 //! The appearance of a panel's series. One type holds the panel's defaults and each of its overrides.
 
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
+use utoipa::{
+    ToSchema,
+    openapi::schema::{Object, ObjectBuilder, SchemaType, Type},
+};
 
 /// The colours that have a name. Each has a shade for the light theme and one for the dark theme.
 pub const COLORS: [&str; 8] =
@@ -40,6 +43,9 @@ pub struct Style {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub max: Option<f64>,
     /// Fixed colour. It takes precedence over `thresholds`. Default in a chart: the next colour of the palette.
+    #[schema(
+        pattern = "^(#([0-9A-Fa-f]{3}|[0-9A-Fa-f]{6}|[0-9A-Fa-f]{8})|green|yellow|orange|red|blue|purple|gray|text)$"
+    )]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub color: Option<String>,
     /// Colours by value, for stats, gauges and table cells. A `line` panel draws each as a horizontal line.
@@ -133,6 +139,9 @@ pub struct Threshold {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub value: Option<f64>,
     /// The colour.
+    #[schema(
+        pattern = "^(#([0-9A-Fa-f]{3}|[0-9A-Fa-f]{6}|[0-9A-Fa-f]{8})|green|yellow|orange|red|blue|purple|gray|text)$"
+    )]
     pub color: String,
 }
 
@@ -142,7 +151,7 @@ pub struct Threshold {
 #[serde(deny_unknown_fields)]
 pub struct Mapping {
     /// One number, such as `1`, or the text of a label in a table. It excludes `from` and `to`.
-    #[schema(max_length = 200)]
+    #[schema(schema_with = mapping_value)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub value: Option<String>,
     /// Lowest number. Default: no lower limit.
@@ -156,6 +165,9 @@ pub struct Mapping {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub text: Option<String>,
     /// Colour to show it in.
+    #[schema(
+        pattern = "^(#([0-9A-Fa-f]{3}|[0-9A-Fa-f]{6}|[0-9A-Fa-f]{8})|green|yellow|orange|red|blue|purple|gray|text)$"
+    )]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub color: Option<String>,
 }
@@ -191,4 +203,17 @@ pub enum Stack {
 pub enum Axis {
     Left,
     Right,
+}
+
+/// The decoder accepts any scalar, because YAML reads an unquoted `1` or `true` as a number or boolean.
+fn mapping_value() -> Object {
+    let scalars: SchemaType =
+        [Type::String, Type::Number, Type::Boolean, Type::Null].into_iter().collect();
+    let meaning = "One number, such as `1`, or the text of a label in a table. It excludes `from` and `to`. \
+                   A number or boolean is stored and returned as a string.";
+    ObjectBuilder::new()
+        .schema_type(scalars)
+        .max_length(Some(200))
+        .description(Some(meaning))
+        .build()
 }

@@ -27,7 +27,7 @@ pub(in crate::bench) const BENCH: Bench = Bench {
 
 const CHECKS: usize = 10_000;
 /// The sizes of cluster, with the target for the CPU time of each node.
-const SIZES: [(usize, f64); 2] = [(3, 0.5), (6, 0.35)];
+const SIZES: [(usize, f64); 2] = [(3, 0.45), (6, 0.3)];
 
 async fn run(plan: &Plan) -> Result<Outcome> {
     let targets = Targets::start(Protocol::Http, CHECKS).await?;

@@ -1,6 +1,6 @@
-//! Benchmarks 24, 28 and 31: the whole cost of one node with HTTP checks.
+//! Benchmark 24: the whole cost of one node with HTTP checks.
 //!
-//! `BELLWETHER_MAX_CHECKS` leaves out the larger sizes of benchmark 24.
+//! `BELLWETHER_MAX_CHECKS` leaves out the larger sizes.
 
 use std::{
     fs,
@@ -35,23 +35,6 @@ pub(in crate::bench) const BENCH: Bench = Bench {
     run: |plan| run(plan).boxed_local(),
 };
 
-pub(in crate::bench) const LARGE: Bench = Bench {
-    number: 28,
-    name: "large",
-    description: "one node with 100,000 HTTP checks every 60 s; vs. 10,000",
-    run: |plan| run_large(plan).boxed_local(),
-};
-
-pub(in crate::bench) const BURST: Bench = Bench {
-    number: 31,
-    name: "burst",
-    description: "only the start of `large`: 100,000 HTTP checks are declared at once",
-    run: |plan| run_burst(plan).boxed_local(),
-};
-
-const LARGE_COUNT: usize = 100_000;
-const LARGE_INTERVAL: Duration = Duration::from_secs(60);
-
 pub(super) const METRICS: [&str; 5] =
     ["% of a core", "wake-ups/s", "KiB/s written", "resident MiB", "MB on disk"];
 /// The numbers of checks, with the target of each metric.
@@ -60,6 +43,9 @@ const SIZES: [(usize, [Option<f64>; 5]); 3] = [
     (1_000, [Some(4.0), None, Some(40.0), None, None]),
     (10_000, [Some(25.0), None, Some(200.0), None, None]),
 ];
+/// The parts of the resident memory, with their fields in `/proc/PID/status`.
+const MEMORY_PARTS: [(&str, &str); 2] =
+    [("resident MiB, anonymous", "RssAnon:"), ("resident MiB, mapped from files", "RssFile:")];
 /// The benchmark `checks` has the comparison for more checks than this.
 const MAX_PEER_CHECKS: usize = 1_000;
 /// The time that Prometheus takes to pick up its targets.
@@ -75,13 +61,17 @@ async fn run(plan: &Plan) -> Result<Outcome> {
         let targets = Targets::start(Protocol::Http, count).await?;
         let urls: Vec<_> = (0..count).map(|n| targets.url(n)).collect();
         let (mut ours, mut peers) = (Vec::new(), Vec::new());
+        let workload = format!("{count} checks");
+        let mut memory_rows = MEMORY_PARTS.map(|(metric, _)| Row::new(workload.as_str(), metric));
         for side in plan.pairs().flat_map(|(_, order)| order) {
             plan.progress(&format!("24 small: {count} checks, {side:?}"));
             match side {
                 Side::Ours => {
-                    let (cost, missed) = measure_ours(plan, &urls, INTERVAL).await?;
-                    ensure!(missed == [0, 0], "checks were missed: {missed:?}");
-                    ours.push(cost);
+                    let node = start_and_check(plan, &urls, INTERVAL).await?;
+                    ours.push(measure_ours(&node).await?);
+                    for (row, (_, field)) in memory_rows.iter_mut().zip(MEMORY_PARTS) {
+                        row.ours.push(status_mib(node.process()?, field)?);
+                    }
                 }
                 Side::Peer if count <= MAX_PEER_CHECKS => {
                     peers.push(measure_peer(plan, &urls).await?);
@@ -91,10 +81,10 @@ async fn run(plan: &Plan) -> Result<Outcome> {
         }
         rows.extend(METRICS.into_iter().enumerate().map(|(n, metric)| {
             let column = |costs: &[Cost]| costs.iter().map(|cost| cost[n]).collect();
-            let row =
-                Row::new(format!("{count} checks"), metric).samples(column(&ours), column(&peers));
+            let row = Row::new(workload.as_str(), metric).samples(column(&ours), column(&peers));
             Row { target: goals[n].map(Target::AtMost), ..row }
         }));
+        rows.extend(memory_rows);
     }
     let notes = [
         "the peer is the sum of both processes; Prometheus does not sync its samples",
@@ -103,53 +93,12 @@ async fn run(plan: &Plan) -> Result<Outcome> {
     Ok(Outcome { rows, notes: notes.map(str::to_owned).to_vec(), ..Outcome::default() })
 }
 
-async fn run_large(plan: &Plan) -> Result<Outcome> {
-    let targets = Targets::start(Protocol::Http, LARGE_COUNT).await?;
-    let urls: Vec<_> = (0..LARGE_COUNT).map(|n| targets.url(n)).collect();
-    let (mut large, mut usual, mut notes) = (Vec::new(), Vec::new(), Vec::new());
-    for side in plan.pairs().flat_map(|(_, order)| order) {
-        let (count, costs) = if side == Side::Ours {
-            (LARGE_COUNT, &mut large)
-        } else {
-            (LARGE_COUNT / 10, &mut usual)
-        };
-        plan.progress(&format!("28 large: {count} checks"));
-        let (cost, [first, later]) = measure_ours(plan, &urls[..count], LARGE_INTERVAL).await?;
-        costs.push(cost);
-        notes.push(format!("{count} resources: {first} checks missed at the start, {later} later"));
-    }
-    let rows = METRICS.into_iter().enumerate().map(|(n, metric)| {
-        let column = |costs: &[Cost]| costs.iter().map(|cost| cost[n]).collect();
-        let row = Row::new("100,000 vs. 10,000", metric).samples(column(&large), column(&usual));
-        Row { target: Some(Target::RatioAtMost(10.0)), ..row }
-    });
-    Ok(Outcome { rows: rows.collect(), notes, ..Outcome::default() })
-}
-
-async fn run_burst(plan: &Plan) -> Result<Outcome> {
-    let targets = Targets::start(Protocol::Http, LARGE_COUNT).await?;
-    let urls: Vec<_> = (0..LARGE_COUNT).map(|n| targets.url(n)).collect();
-    let mut missed = Vec::new();
-    for run in 1..=plan.pair_count {
-        plan.progress(&format!("31 burst: run {run} of {}", plan.pair_count));
-        let node = start_and_check(plan, &urls, LARGE_INTERVAL).await?;
-        let ledger =
-            harness::eventually("coverage includes the first checks", LARGE_INTERVAL, async || {
-                let ledger = node.client().ledger().await?;
-                ensure!(ledger.ok + ledger.missed_total() >= LARGE_COUNT as u64, "{ledger:?}");
-                Ok(ledger)
-            })
-            .await?;
-        ensure!(ledger.failed == 0, "checks failed: {ledger:?}");
-        missed.push(f64::from(u32::try_from(ledger.missed_total())?));
-    }
-    let row = Row::new("100,000 checks", "missed until each has a result");
-    let rows = vec![row.target(Target::AtMost(0.0)).samples(missed, Vec::new())];
-    Ok(Outcome { rows, ..Outcome::default() })
-}
-
 /// Starts a node, and waits until each URL has a result.
-async fn start_and_check(plan: &Plan, urls: &[String], interval: Duration) -> Result<Node> {
+pub(super) async fn start_and_check(
+    plan: &Plan,
+    urls: &[String],
+    interval: Duration,
+) -> Result<Node> {
     let config = Config::new().timing(&format!("{}s", interval.as_secs()), "3s");
     let config = urls.iter().enumerate().fold(config, |config, (n, url)| {
         config.resource(json!({ "type": "ENDPOINT", "name": n.to_string(), "check": { "http": { "url": url } } }))
@@ -159,18 +108,19 @@ async fn start_and_check(plan: &Plan, urls: &[String], interval: Duration) -> Re
     Ok(node)
 }
 
-/// Returns the cost, and the checks that were missed before and after every resource had its first result.
-async fn measure_ours(
-    plan: &Plan,
-    urls: &[String],
-    interval: Duration,
-) -> Result<(Cost, [u64; 2])> {
-    let node = start_and_check(plan, urls, interval).await?;
-    let at_start = node.client().ledger().await?.missed_total();
-    let cost = measure(&[node.process()?], &node.data_dir(), interval).await?;
+async fn measure_ours(node: &Node) -> Result<Cost> {
+    let cost = measure(&[node.process()?], &node.data_dir(), INTERVAL).await?;
     let ledger = node.client().ledger().await?;
-    ensure!(ledger.failed == 0, "checks failed: {ledger:?}");
-    Ok((cost, [at_start, ledger.missed_total().saturating_sub(at_start)]))
+    ensure!(ledger.failed + ledger.missed_total() == 0, "checks failed or were missed: {ledger:?}");
+    Ok(cost)
+}
+
+/// Reads a memory size from `/proc/PID/status`, in MiB.
+fn status_mib(process: &Process, field: &str) -> Result<f64> {
+    let status = fs::read_to_string(format!("/proc/{}/status", process.pid()))?;
+    let value = status.lines().find_map(|line| line.strip_prefix(field)?.split_whitespace().next());
+    let kib: f64 = value.with_context(|| format!("the process status has no {field}"))?.parse()?;
+    Ok(kib / 1_024.0)
 }
 
 async fn measure_peer(plan: &Plan, urls: &[String]) -> Result<Cost> {

@@ -82,7 +82,7 @@ impl Store for Puts {
 
     async fn read(&self, node: usize, key: Key) -> Result<u64> {
         let mut client = self.0[node].clone();
-        let found = etcd::get(&mut client, name(key).as_bytes(), false).await?;
+        let found = etcd::get(&mut client, name(key).as_bytes()).await?;
         let kv =
             found.kvs.first().with_context(|| format!("key {} not found in etcd", name(key)))?;
         Ok(kv.mod_revision.try_into()?)

@@ -16,10 +16,8 @@ const KILLED: [(&str, Metric); 2] = [
     ("write outage, p50 ms", |f| median_outage(&f.kills)),
     ("write outage, max ms", |f| worst(&f.kills)),
 ];
-const MOVED: [(&str, Metric); 2] = [
-    ("write outage, p50 ms", |f| median_outage(&f.transfers)),
-    ("write outage, max ms", |f| worst(&f.transfers)),
-];
+const MOVED_MEDIAN: (&str, Metric) = ("write outage, p50 ms", |f| median_outage(&f.transfers));
+const MOVED_MAX: (&str, Metric) = ("write outage, max ms", |f| worst(&f.transfers));
 
 fn slowest(of: &[Interruption]) -> Vec<f64> {
     of.iter().map(|interruption| interruption.slowest_ms).collect()
@@ -56,8 +54,8 @@ pub(super) fn outcome(
     let mut rows: Vec<Row> =
         KILLED.map(|metric| both(killed, metric).target(Target::RatioAtMost(0.8))).into();
     rows.push(alone(killed, "longest check gap ms", |f| longest_gap(&f.kills), 3_000.0));
-    rows.extend(MOVED.map(|metric| both(moved, metric)));
-    rows.push(alone(moved, "write outage, max ms", |f| worst(&f.transfers), 100.0));
+    rows.push(both(moved, MOVED_MEDIAN));
+    rows.push(both(moved, MOVED_MAX).target(Target::AtMost(100.0)));
     rows.push(alone(moved, "longest check gap ms", |f| longest_gap(&f.transfers), 3_000.0));
     #[expect(clippy::cast_precision_loss, reason = "slots are far below 2^53")]
     rows.push(alone(moved, "missed checks", |f| f.missed_in_transfers as f64, 0.0));

@@ -8,7 +8,7 @@ use harness::{
     Config, Wait,
     kubernetes::{
         Api, ControlPlane, Part, User,
-        objects::{condition, deployment, namespace, node, pod},
+        objects::{condition, namespace, node, pod},
     },
 };
 use serde_json::{Value, json};
@@ -29,14 +29,12 @@ pub(super) struct Cluster {
     plane: ControlPlane,
     pub(super) nodes: usize,
     pub(super) pods: usize,
-    /// Pods per Deployment; `None` if they have no owner.
-    pub(super) replicas: Option<usize>,
 }
 
 impl Cluster {
     /// Creates an empty cluster; see [`Self::fill`].
     pub(super) fn new(plane: ControlPlane, nodes: usize) -> Self {
-        Self { plane, nodes, pods: nodes * PODS_PER_NODE, replicas: None }
+        Self { plane, nodes, pods: nodes * PODS_PER_NODE }
     }
 
     pub(super) fn api(&self) -> &Api {
@@ -49,13 +47,8 @@ impl Cluster {
 
     /// Returns the configuration of a Bellwether node that watches the cluster.
     pub(super) fn config(&self) -> Result<Config> {
-        self.config_with("")
-    }
-
-    /// Like [`Self::config`], with further top-level keys.
-    pub(super) fn config_with(&self, yaml: &str) -> Result<Config> {
         let source = json!({"name": NAME, "kubeconfig_file": self.kubeconfig()?});
-        Ok(Config::new().extra(&format!("sources: [{}]\n{yaml}", json!({"kubernetes": source}))))
+        Ok(Config::new().extra(&format!("sources: [{}]", json!({"kubernetes": source}))))
     }
 
     /// Returns the API path of a pod.
@@ -79,21 +72,7 @@ impl Cluster {
         let (namespace, name) = self.name(n);
         let mut pod = pod(&namespace, &name, &format!("n{}", n % self.nodes));
         pod["metadata"]["labels"] = json!({"app": "web", "pod-template-hash": "7d9f8b6c5"});
-        if let Some(replicas) = self.replicas {
-            let set = format!("web{}-7d9f8b6c5", n / NAMESPACES / replicas);
-            let owner = json!({"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": set, "uid": set, "controller": true});
-            pod["metadata"]["ownerReferences"] = json!([owner]);
-        }
         pod
-    }
-
-    /// Returns the owners of the pods. No controller runs, so they create none themselves.
-    pub(super) fn deployments(&self) -> impl Iterator<Item = Value> {
-        (0..self.pods).filter_map(|n| {
-            let index = n / NAMESPACES;
-            let replicas = self.replicas.filter(|replicas| index.is_multiple_of(*replicas))?;
-            Some(deployment(&self.name(n).0, &format!("web{}", index / replicas), replicas as u32))
-        })
     }
 
     /// Creates all nodes and pods. kwok is stopped once they are ready, so that its later updates are not measured.
@@ -101,7 +80,6 @@ impl Cluster {
         self.plane.launch(Part::Nodes).await?;
         self.create((0..NAMESPACES).map(|n| namespace(&format!("team-{n}")))).await?;
         self.create((0..self.nodes).map(|n| node(&format!("n{n}")))).await?;
-        self.create(self.deployments()).await?;
         self.create((0..self.pods).map(|n| self.pod(n))).await?;
         let wait = Wait::up_to(READY_TIMEOUT).every(POLL_INTERVAL);
         wait.until("all nodes and pods are ready", || self.is_ready()).await?;

@@ -35,7 +35,7 @@ use stages::{StageTimings, Stages};
 pub(in super::super) const BENCH: Bench = Bench {
     number: 1,
     name: "published",
-    description: "the same flips to a consumer of an Apache Pulsar topic; vs. the broker alone",
+    description: "1,000 resources that flip, Poisson 50/s: reply → Apache Pulsar consumer; vs. the broker alone",
     run: |plan| run(plan).boxed_local(),
 };
 

@@ -9,7 +9,7 @@ use std::{
 
 use anyhow::{Context, Result, ensure};
 use harness::{
-    Client, Config, Method, Wait, binary,
+    Client, Config, Method, Wait,
     cluster::{name, status},
     config::ListenAddresses,
 };
@@ -62,7 +62,7 @@ impl Cluster {
         let addresses = (0..size).map(|_| ListenAddresses::loopback()).collect::<Result<_>>()?;
         let scratch = plan.create_scratch()?;
         let mut cluster =
-            harness::Cluster::prepare_in(&scratch, addresses, config, binary::path()?)?;
+            harness::Cluster::prepare_in(&scratch, addresses, config, plan.binary()?)?;
         cluster.formation = FORMATION;
         cluster.nodes.iter_mut().for_each(set_logging);
         cluster.launch().await.with_context(|| cluster.nodes[0].log_tail())?;
@@ -155,7 +155,7 @@ async fn put(client: &Client, id: &str, body: &Value) -> Result<()> {
 /// Generates a CA and certificates in a new directory: `ca.pem`, `NAME.pem`, `NAME.key`.
 pub(in super::super) fn certificates(plan: &Plan, names: &[&str]) -> Result<TempDir> {
     let directory = plan.directory("certificates-")?;
-    let mut command = Command::new(binary::path()?);
+    let mut command = Command::new(plan.binary()?);
     let made = command.arg("certs").arg("--out").arg(directory.path()).args(names).output()?;
     ensure!(made.status.success(), "{}", String::from_utf8_lossy(&made.stderr));
     Ok(directory)

@@ -73,9 +73,8 @@ impl Host {
         Self { random, numbers, page: None }
     }
 
-    fn next_page(&mut self, template: &[String], fixed: String) -> io::Result<Bytes> {
-        let template = &template[..template.len() - fixed.lines().count()];
-        let mut page = fixed.into_bytes();
+    fn next_page(&mut self, template: &[String]) -> io::Result<Bytes> {
+        let mut page = Vec::new();
         for (n, (text, number)) in template.iter().zip(&mut self.numbers).enumerate() {
             let mut grow = |max: u32| {
                 *number = number.wrapping_add(self.random.random_range(1..max));
@@ -101,14 +100,6 @@ impl Host {
 
 /// Serves the targets until the returned tasks are dropped, and returns their `static_configs`.
 pub(super) async fn start(count: usize) -> Result<(JoinSet<io::Result<()>>, Vec<Value>)> {
-    start_with(count, String::new).await
-}
-
-/// Like [`start`]. The lines of `fixed` replace as many generated ones in each page.
-pub(super) async fn start_with(
-    count: usize,
-    fixed: fn() -> String,
-) -> Result<(JoinSet<io::Result<()>>, Vec<Value>)> {
     let hosts: Arc<[_]> = (0..count).map(|n| Mutex::new(Host::new(n))).collect();
     let (template, began) = (Arc::new(template()), Instant::now());
     let serve = move |Path(n): Path<usize>| async move {
@@ -116,7 +107,7 @@ pub(super) async fn start_with(
             (hosts[n % count].lock().await, began.elapsed().as_secs() / INTERVAL.as_secs());
         let page = match host.page.take() {
             Some((of, page)) if of == round => page,
-            _ => host.next_page(&template, fixed()).unwrap_or_default(),
+            _ => host.next_page(&template).unwrap_or_default(),
         };
         host.page = Some((round, page.clone()));
         ([("content-type", "text/plain; version=0.0.4"), ("content-encoding", "gzip")], page)

@@ -30,9 +30,28 @@ const DIMENSIONS: [(&str, &str, &str); 7] = [
     ("node_hwmon_", "chip", "a b"),
 ];
 
+/// The panels of a modest dashboard for one host.
+const BUILT_IN: [&str; 10] = [
+    r#"avg(rate(node_cpu_seconds_total{mode="user"}[5m]))"#,
+    r#"avg(rate(node_cpu_seconds_total{mode="system"}[5m]))"#,
+    r#"avg(rate(node_cpu_seconds_total{mode="iowait"}[5m]))"#,
+    "node_load1",
+    "1 - node_memory_MemAvailable_bytes / node_memory_MemTotal_bytes",
+    "1 - node_filesystem_avail_bytes / node_filesystem_size_bytes",
+    "rate(node_disk_read_bytes_total[5m])",
+    "rate(node_disk_written_bytes_total[5m])",
+    "rate(node_network_receive_bytes_total[5m])",
+    "rate(node_network_transmit_bytes_total[5m])",
+];
+
 pub(super) struct PanelQuery {
     pub(super) expr: String,
     pub(super) is_instant: bool,
+}
+
+/// Returns the queries to use if no dashboard file is named.
+pub(super) fn built_in() -> Vec<PanelQuery> {
+    BUILT_IN.map(|expr| PanelQuery { expr: expr.to_owned(), is_instant: false }).into()
 }
 
 /// Returns the queries of all panels. A variable of the dashboard has its own name as its value.

@@ -26,8 +26,6 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 pub struct Cluster {
     /// The members.
     pub members: Vec<Etcd>,
-    /// The members' peer ports.
-    pub peer_ports: Vec<u16>,
     _certificates: TempDir,
 }
 
@@ -44,12 +42,12 @@ impl Cluster {
         for n in 0..MEMBERS {
             let arguments = arguments(n, &peer_ports, certificates.path());
             let data = plan.directory("etcd-")?;
-            members.push(Etcd::launch(&[], program, data, |line| line.extend(arguments))?);
+            members.push(Etcd::launch(program, data, |line| line.extend(arguments))?);
         }
         for member in &mut members {
             member.ready().await?;
         }
-        Ok(Self { members, peer_ports, _certificates: certificates })
+        Ok(Self { members, _certificates: certificates })
     }
 
     /// Waits for a leader and returns its index and term.
@@ -127,28 +125,6 @@ impl Cluster {
             }
         }
         Ok(())
-    }
-
-    /// Returns the total CPU time of all members, in seconds.
-    ///
-    /// # Errors
-    ///
-    /// Fails if a member has exited.
-    pub fn cpu_seconds(&self) -> Result<f64> {
-        self.members.iter().map(|member| Ok(member.process.resource_usage()?.cpu_seconds)).sum()
-    }
-
-    /// Returns a counter summed over all members.
-    ///
-    /// # Errors
-    ///
-    /// Fails if a member does not respond.
-    pub async fn count(&self, name: &str) -> Result<u64> {
-        let mut sum = 0;
-        for member in &self.members {
-            sum += member.count(name).await?;
-        }
-        Ok(sum)
     }
 }
 

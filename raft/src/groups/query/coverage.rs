@@ -6,25 +6,33 @@
 //! Invariant: the reported `to` is relative to the wall clock of the oldest of those commands, never to the current
 //! time, up to which the slots are not recorded yet.
 
-use std::{io, sync::Arc};
+use std::{io, sync::Arc, time::Duration};
 
 use model::{
     Millis, Resource, ResourceId, Revision, ShardTime, WallTime, coverage::Coverage,
     selector::Selector,
 };
-use tokio::task::yield_now;
+use tokio::{task::yield_now, time::Instant};
 
 use super::{Consistency, CoverageReport, Read, events::corrupt, list::available_groups};
-use crate::{base::error::ReadError, group::Group, groups::Groups, state::ledger};
+use crate::{
+    base::error::ReadError,
+    group::Group,
+    groups::Groups,
+    state::{Filter, ledgers},
+};
 
-/// Number of ledgers read between yields: a few milliseconds of work.
-const LEDGERS_PER_YIELD: usize = 64;
+/// Number of ledgers that are read together: a few milliseconds of work if each needs a seek.
+const LEDGERS_PER_READ: usize = 256;
+/// The time between yields. On a busy runtime each yield waits for many other tasks, so they must be few.
+const TIME_SLICE: Duration = Duration::from_millis(5);
 
 struct Slice<'a> {
     group: &'a Group,
     now: ShardTime,
     /// The wall clock that corresponds to `now`.
     wall: WallTime,
+    /// Sorted by id.
     rows: Vec<Arc<Resource>>,
 }
 
@@ -41,8 +49,9 @@ impl Groups {
             None => self.shard_groups(),
         };
         let (groups, missing) = available_groups(wanted, Consistency::Linearizable, false).await?;
+        let is_wanted = |row: &Resource| within.contains(&row.spec);
         let slices: Vec<Slice<'_>> =
-            groups.iter().map(|group| slice(group, (id, within), self.now())).collect();
+            groups.iter().map(|group| slice(group, id, is_wanted, self.now())).collect();
         let revision = groups.iter().map(|g| g.replica.revision()).max().unwrap_or(Revision(0));
         let found = id.is_none() || slices.iter().any(|slice| !slice.rows.is_empty());
         let value = if found {
@@ -58,6 +67,29 @@ impl Groups {
         })
     }
 
+    /// Returns the matching resources that missed checks in the last `since`, each with its own coverage.
+    pub(crate) async fn missed_checks(
+        &self,
+        since: Millis,
+        filter: &Filter,
+    ) -> Result<Read<Vec<(ResourceId, Coverage)>>, ReadError> {
+        let (groups, missing) =
+            available_groups(self.shard_groups(), Consistency::Linearizable, false).await?;
+        let is_wanted = |row: &Resource| filter.matches(row);
+        let slices: Vec<Slice<'_>> =
+            groups.iter().map(|group| slice(group, None, is_wanted, self.now())).collect();
+        let revision = groups.iter().map(|g| g.replica.revision()).max().unwrap_or(Revision(0));
+        let mut value = Vec::new();
+        let collect = |row: &Resource, coverage: Coverage| {
+            if coverage.missed_total() > 0 {
+                value.push((row.id().clone(), coverage));
+            }
+        };
+        visit_coverage(&slices, since, Millis(0), collect).await.map_err(corrupt)?;
+        let served = self.served(Consistency::Linearizable, &groups);
+        Ok(Read { value, revision, served, missing })
+    }
+
     async fn report(
         &self,
         slices: &[Slice<'_>],
@@ -68,38 +100,53 @@ impl Groups {
         let counts = |row: &Resource| is_single || row.spec.check.is_probed();
         let lag = slices.iter().map(|slice| slice.lag(counts)).max().unwrap_or_default();
         let mut coverage = Coverage::default();
-        for slice in slices {
-            let (from, to) = (slice.now.minus(since), slice.now.minus(lag));
-            for rows in slice.rows.chunks(LEDGERS_PER_YIELD) {
-                for row in rows {
-                    coverage += slice.of(row, from, to)?;
-                }
-                // Let other tasks run, and allow cancellation if the caller is gone.
-                yield_now().await;
-            }
-        }
+        visit_coverage(slices, since, lag, |_, of_row| coverage += of_row).await?;
         let walls = slices.iter().filter(|slice| !slice.rows.is_empty()).map(|slice| slice.wall);
         let now = walls.min().unwrap_or_else(|| self.now());
         Ok(CoverageReport { from: now.minus(since), to: now.minus(lag), coverage })
     }
 }
 
+/// Calls `visit` with the coverage of each resource, from `since` ago until `lag` ago or its watermark.
+async fn visit_coverage(
+    slices: &[Slice<'_>],
+    since: Millis,
+    lag: Millis,
+    mut visit: impl FnMut(&Resource, Coverage),
+) -> io::Result<()> {
+    let mut resumed = Instant::now();
+    for slice in slices {
+        let (from, to) = (slice.now.minus(since), slice.now.minus(lag));
+        for rows in slice.rows.chunks(LEDGERS_PER_READ) {
+            slice.visit(rows, from, to, &mut visit)?;
+            if resumed.elapsed() >= TIME_SLICE {
+                // Let other tasks run, and allow cancellation if the caller is gone.
+                yield_now().await;
+                resumed = Instant::now();
+            }
+        }
+    }
+    Ok(())
+}
+
 /// Takes a consistent copy of a shard's rows and time.
 fn slice<'a>(
     group: &'a Group,
-    (id, within): (Option<&ResourceId>, &Selector),
+    id: Option<&ResourceId>,
+    is_wanted: impl Fn(&Resource) -> bool,
     now: WallTime,
 ) -> Slice<'a> {
     let state = group.replica.state.read();
     let rows = match id {
         Some(id) => state.resources.get(id).cloned().into_iter().collect(),
-        None => {
-            let rows = state.resources.values();
-            rows.filter(|row| within.contains(&row.spec)).cloned().collect()
-        }
+        None => state.resources.values().cloned().collect(),
     };
     let wall = state.head.stamp.map_or(now, |stamp| stamp.wall.min(now));
-    Slice { group, now: state.head.time, wall, rows }
+    let mut slice = Slice { group, now: state.head.time, wall, rows };
+    // Apply must not wait while labels are matched.
+    drop(state);
+    slice.rows.retain(|row| is_wanted(row));
+    slice
 }
 
 impl Slice<'_> {
@@ -110,10 +157,18 @@ impl Slice<'_> {
         lags.max().unwrap_or_default()
     }
 
-    fn of(&self, row: &Resource, from: ShardTime, to: ShardTime) -> io::Result<Coverage> {
+    fn visit(
+        &self,
+        rows: &[Arc<Resource>],
+        from: ShardTime,
+        to: ShardTime,
+        visit: &mut impl FnMut(&Resource, Coverage),
+    ) -> io::Result<()> {
         let (view, keys) = (&self.group.replica.store, self.group.replica.keys);
-        let to = to.min(row.state.ledger.watermark(self.now));
-        let (epochs, runs) = ledger(view, keys, row, from)?;
-        Ok(Coverage::of(&epochs, &runs, from, to))
+        let rows: Vec<&Resource> = rows.iter().map(|row| &**row).collect();
+        ledgers(view, keys, &rows, from, |row, epochs, runs| {
+            let to = to.min(row.state.ledger.watermark(self.now));
+            visit(row, Coverage::of(&epochs, &runs, from, to));
+        })
     }
 }

@@ -22,6 +22,9 @@ use crate::{
     },
 };
 
+/// Number of timelines that are read together, and thus held in memory.
+const TIMELINES_PER_READ: usize = 32;
+
 impl Groups {
     /// Calls `visit` with the timeline of each `wanted` resource of a shard.
     pub(crate) fn timelines(
@@ -40,8 +43,11 @@ impl Groups {
             (rows, state.head.clone())
         };
         let reader = TimelineReader::new(view, keys, head)?;
-        for row in rows {
-            visit(&row, reader.read(&row, period)?);
+        for chunk in rows.chunks(TIMELINES_PER_READ) {
+            let chunk: Vec<&Resource> = chunk.iter().map(|row| &**row).collect();
+            for (row, spans) in chunk.iter().zip(reader.read_all(&chunk, period)?) {
+                visit(row, spans);
+            }
         }
         Ok(())
     }

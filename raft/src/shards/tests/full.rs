@@ -121,6 +121,13 @@ async fn slots_that_could_not_be_recorded_are_missed_for_overload() {
     let coverage = report.value.unwrap().coverage;
     assert!(coverage.adds_up(), "{coverage:?}");
     assert_eq!(coverage.missed.get(&Miss::Overload), Some(&1), "{coverage:?}");
+
+    declare(&shards, "b").await.unwrap();
+    let hour = Millis::from_secs(3_600);
+    let mut filter = crate::Filter::default();
+    assert_eq!(shards.missed_checks(hour, &filter).await.unwrap().value, [(id, coverage)]);
+    filter.name_prefix = Some("b".to_owned());
+    assert!(shards.missed_checks(hour, &filter).await.unwrap().value.is_empty());
     shards.close().await;
 }
 

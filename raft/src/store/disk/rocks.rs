@@ -3,21 +3,22 @@
 use std::{io, ops::ControlFlow, path::Path, sync::Arc};
 
 use rocksdb::{
-    BlockBasedOptions, Cache, ColumnFamily, ColumnFamilyDescriptor, DB, DBCompressionType,
+    BlockBasedOptions, ColumnFamily, ColumnFamilyDescriptor, DB, DBCompressionType,
     DBRawIteratorWithThreadMode, DBRecoveryMode, DEFAULT_COLUMN_FAMILY_NAME, Direction,
     IteratorMode, Options, ReadOptions, SnapshotWithThreadMode, WriteBatch, WriteOptions,
     properties,
 };
 
-use super::{Batch, Disk, Space, View, Visit, Write, cause::Cause, current, torn};
+use super::{
+    Batch, Disk, Space, View, Visit, Write,
+    budget::{MemoryBudget, WRITE_BUFFER},
+    cause::Cause,
+    current, torn,
+};
 use crate::{bug, failpoint, store::identity::DirectoryLock};
 
 const LOG: &str = "log";
 const STATE: &str = "state";
-/// Rows are in memory, and most other records are read once. The kernel caches the compressed files anyway.
-const BLOCK_CACHE: usize = 8 << 20;
-/// RocksDB preallocates a write-ahead log of this size, which absorbs the writes until a full disk is noticed.
-const WRITE_BUFFER: usize = 16 << 20;
 /// Every flush spans the keys of all groups, so compacting level 0 rewrites the whole next level. With RocksDB's 256 MiB
 /// in files of 64 MiB, that level is the entire database of most nodes. These sizes leave unchanged records alone.
 const BASE_LEVEL_BYTES: u64 = 32 << 20;
@@ -28,6 +29,7 @@ const LEVEL_0_FILES: i32 = 8;
 /// The RocksDB store. Only [`Disk::sync`] flushes the write-ahead log.
 pub struct RocksDisk {
     db: DB,
+    budget: MemoryBudget,
     cause: Cause,
     /// Declared last, so that the directory stays locked until the database is closed.
     _lock: Option<Arc<DirectoryLock>>,
@@ -39,15 +41,15 @@ impl RocksDisk {
     /// # Errors
     /// The database is locked or corrupt, the disk is full, or access is denied.
     pub fn open(path: &Path) -> io::Result<Self> {
-        let cache = Cache::new_lru_cache(BLOCK_CACHE);
+        let budget = MemoryBudget::new();
         // The default family is unused, but its options would determine the preallocation.
         let families = [DEFAULT_COLUMN_FAMILY_NAME, LOG, STATE]
-            .map(|name| ColumnFamilyDescriptor::new(name, family_options(&cache)));
+            .map(|name| ColumnFamilyDescriptor::new(name, family_options(&budget)));
         current::check(path)?;
         torn::repair(path)?;
-        let db =
-            DB::open_cf_descriptors(&database_options(), path, families).map_err(to_io_error)?;
-        Ok(Self { db, cause: Cause::default(), _lock: None })
+        let options = database_options(&budget);
+        let db = DB::open_cf_descriptors(&options, path, families).map_err(to_io_error)?;
+        Ok(Self { db, budget, cause: Cause::default(), _lock: None })
     }
 
     /// Keeps the data directory locked for as long as the database is open.
@@ -75,6 +77,7 @@ impl RocksDisk {
             }
         }
         let written = self.db.write_opt(writes, options);
+        self.budget.resize();
         written.map_err(|error| self.cause.explain(to_io_error(error)))
     }
 }
@@ -87,8 +90,9 @@ fn unlogged() -> WriteOptions {
     options
 }
 
-fn database_options() -> Options {
+fn database_options(budget: &MemoryBudget) -> Options {
     let mut options = Options::default();
+    budget.charge_memtables(&mut options);
     options.create_if_missing(true);
     options.create_missing_column_families(true);
     options.set_paranoid_checks(true);
@@ -106,9 +110,9 @@ fn database_options() -> Options {
     options
 }
 
-fn family_options(cache: &Cache) -> Options {
+fn family_options(budget: &MemoryBudget) -> Options {
     let mut blocks = BlockBasedOptions::default();
-    blocks.set_block_cache(cache);
+    budget.charge_blocks(&mut blocks);
     blocks.set_bloom_filter(10.0, false);
     let mut options = Options::default();
     options.set_block_based_table_factory(&blocks);
@@ -249,6 +253,16 @@ impl Disk for RocksDisk {
             self.db.property_int_value_cf(family, properties::CUR_SIZE_ALL_MEM_TABLES)
         };
         [Space::Log, Space::State].map(held).into_iter().filter_map(Result::ok).flatten().sum()
+    }
+
+    fn memory_usage(&self) -> u64 {
+        let table_readers = |space| {
+            let family = self.family(space);
+            self.db.property_int_value_cf(family, properties::ESTIMATE_TABLE_READERS_MEM)
+        };
+        let estimates = [Space::Log, Space::State].map(table_readers);
+        let uncached: u64 = estimates.into_iter().filter_map(Result::ok).flatten().sum();
+        self.budget.used() + uncached
     }
 
     fn size(&self, space: Space, from: &[u8], to: &[u8]) -> u64 {

@@ -144,6 +144,27 @@ fn closing_the_store_flushes_applied_state() {
 }
 
 #[test]
+fn memory_usage_counts_memtables_and_reads_do_not_fill_their_share() {
+    const MIB: u64 = 1 << 20;
+    let directory = tempfile::tempdir().unwrap();
+    let disk = RocksDisk::open(directory.path()).unwrap();
+    // 14 MiB, which is less than one memtable and more than the share of blocks.
+    for key in 0..224 {
+        let mut batch = Batch::default();
+        batch.put(Space::State, vec![key], vec![key; 64 << 10]);
+        disk.write_applied(&batch).unwrap();
+    }
+    assert!(disk.memory_usage() >= 14 * MIB, "{}", disk.memory_usage());
+    drop(disk);
+
+    let disk = RocksDisk::open(directory.path()).unwrap();
+    disk.write(&put(Space::Log, 1)).unwrap();
+    assert!(disk.memory_usage() < 4 * MIB, "{}", disk.memory_usage());
+    disk.scan(Space::State, &[0], &[u8::MAX], &mut |_, _| ControlFlow::Continue(())).unwrap();
+    assert!((4 * MIB..12 * MIB).contains(&disk.memory_usage()), "{}", disk.memory_usage());
+}
+
+#[test]
 fn a_flush_that_begins_during_another_finishes() {
     let directory = tempfile::tempdir().unwrap();
     let disk = Arc::new(RocksDisk::open(directory.path()).unwrap());

@@ -18,7 +18,8 @@ const MAX_ENTRIES: usize = 256;
 const MAX_WEIGHT: usize = 1_024;
 /// Maximum age of a cached entry, in milliseconds. By then it is applied, and sent to every replica that keeps up.
 const MAX_AGE: u64 = 3_000;
-/// Number of entries that stay regardless of their age. A follower may learn of a commit only with the next entry.
+/// Number of entries that stay regardless of their age and weight. A follower may learn of a commit only with the next
+/// entry.
 const MIN_ENTRIES: usize = 2;
 /// Weight of a discovered resource, which has a declaration, labels and faults.
 const SOURCE_UPDATE_WEIGHT: usize = 4;
@@ -104,7 +105,9 @@ impl Tail {
 
     fn evict(&mut self) {
         let Some(durable) = self.durable else { return };
-        while self.entries.len() > MAX_ENTRIES || self.weight > MAX_WEIGHT || self.is_first_old() {
+        while self.entries.len() > MIN_ENTRIES
+            && (self.entries.len() > MAX_ENTRIES || self.weight > MAX_WEIGHT || self.is_first_old())
+        {
             let first = self.entries.first_entry().filter(|first| *first.key() <= durable.index);
             let Some(first) = first else { return };
             self.weight -= weight(&first.remove());
@@ -116,8 +119,7 @@ impl Tail {
         let Some((first, _)) = self.entries.first_key_value() else { return false };
         let mut times = self.received.range(first..).map(|(_, at)| *at);
         let span = times.next().zip(times.next_back());
-        self.entries.len() > MIN_ENTRIES
-            && span.is_some_and(|(first, last)| last.saturating_sub(first) > MAX_AGE)
+        span.is_some_and(|(first, last)| last.saturating_sub(first) > MAX_AGE)
     }
 
     fn weigh(&mut self) {

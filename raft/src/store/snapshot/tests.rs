@@ -19,7 +19,7 @@ use crate::{
         applier::Applier,
         machine::{Machine, Replica},
     },
-    state::check,
+    state::{StoredRequest, check},
     store::{
         disk::{Disk, MemoryDisk, PowerCutDisk},
         record::{format_key, seal},
@@ -154,7 +154,9 @@ async fn an_installed_snapshot_equals_the_source_state() {
     assert_eq!((state.resources.len(), state.sinks.len(), state.maintenance.len()), (3, 1, 1));
     let requested = |node: &Node| {
         let key = node.replica.keys.text(Kind::Request, "key-z");
-        node.replica.state.read().requests.get("key-z", &key).unwrap()
+        assert!(node.replica.state.read().requests.stored_id("key-z").is_some());
+        let stored = node.replica.store.get(Space::State, &key).unwrap();
+        stored.map(|bytes| decode::<StoredRequest>(&key, &bytes).unwrap().reply)
     };
     let Some(Reply::Declared { resource, .. }) = requested(&node) else {
         panic!("expected the reply to a declaration")

@@ -21,6 +21,7 @@ pub(super) fn examine(history: &History) -> Option<DoctorCheckView> {
     };
     let queued = status.queued_bytes.div_ceil(1 << 10);
     let summary = format!("{state}; {queued} KiB are queued on this node");
-    let text = "Check the store, and the URLs, credentials and tenant in `history.external`.";
+    let text =
+        "Check the store, and the URLs, credentials, tenant and labels in `history.external`.";
     Some(EXTERNAL.view(Outcome::single(has_passed, summary, fix(text, None, None))))
 }

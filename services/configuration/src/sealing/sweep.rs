@@ -4,6 +4,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    hash::{DefaultHasher, Hash, Hasher},
     sync::Arc,
     time::Duration,
 };
@@ -36,6 +37,8 @@ pub(crate) struct Sweeper {
     unused: BTreeMap<String, Instant>,
     /// The series of records and the secrets that the retained versions refer to, as of a version.
     retained: Option<(u64, Arc<BTreeSet<String>>)>,
+    /// The [`fingerprint`] of the checks, if the last round found nothing to hide in them.
+    sealed: Option<(Hiding, u64)>,
 }
 
 impl Sweeper {
@@ -49,6 +52,15 @@ impl Sweeper {
         let expired = self.unused.iter().filter(|(_, since)| now - **since >= GRACE);
         expired.map(|(name, _)| name.clone()).collect()
     }
+}
+
+/// Hashes the checks of the rows, which is much cheaper than parsing each of them in every round.
+fn fingerprint(rows: &[Arc<Resource>]) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    for row in rows {
+        row.spec.check.hash(&mut hasher);
+    }
+    hasher.finish()
 }
 
 impl Configuration {
@@ -65,7 +77,7 @@ impl Configuration {
         sweeper.last_round = Some((Instant::now(), hiding));
         self.shards().caught_up().await?;
         let deleted = self.delete_unused(&mut sweeper).await;
-        deleted.and(self.seal_existing(hiding).await)
+        deleted.and(self.seal_existing(&mut sweeper, hiding).await)
     }
 
     /// Returns the resources that people have declared.
@@ -75,15 +87,21 @@ impl Configuration {
         rows.filter(|row| !matches!(row.identity.owner, Owner::Source(_))).collect()
     }
 
-    async fn seal_existing(&self, hiding: Hiding) -> Result<(), Error> {
+    async fn seal_existing(&self, sweeper: &mut Sweeper, hiding: Hiding) -> Result<(), Error> {
         let kinds = self.0.build.kinds;
+        let sealed = sweeper.sealed;
         let find = move |this: &Self| {
             let mut rows = this.declared_rows();
+            let checks = (hiding, fingerprint(&rows));
+            if sealed == Some(checks) {
+                rows.clear();
+            }
             rows.retain(|row| kinds.seal(&row.spec.check, hiding, "").is_some());
             let mut settings = this.latest().layers.version.files.settings.clone();
-            (rows, settings.as_mut().is_some_and(|part| part.hide_more(kinds, hiding)))
+            (rows, checks, settings.as_mut().is_some_and(|part| part.hide_more(kinds, hiding)))
         };
-        let (rows, has_open_settings) = self.blocking(find).await?;
+        let (rows, checks, has_open_settings) = self.blocking(find).await?;
+        sweeper.sealed = rows.is_empty().then_some(checks);
         let (of_api, configured): (Vec<_>, Vec<_>) =
             rows.into_iter().partition(|row| row.identity.owner == Owner::Api);
 

@@ -1,6 +1,6 @@
 //! The state of the external store as this node sees it, for the alert, users and metrics.
 
-use std::{fmt, time::Duration};
+use std::{collections::BTreeMap, fmt, time::Duration};
 
 use model::NodeId;
 use prometheus_client::{
@@ -10,7 +10,7 @@ use prometheus_client::{
 use tokio::time::Instant;
 use tracing::{info, warn};
 
-use super::Loss;
+use super::{Loss, watermark::Watermarks};
 use crate::{History, Problem, Shared, Unavailable};
 
 /// Bridges the default interval of rules, one minute.
@@ -32,6 +32,10 @@ pub struct ExternalStatus {
 #[derive(Default)]
 pub(super) struct Observed {
     pub(super) unreachable: Vec<NodeId>,
+    /// The time at which this node began to query with the current settings, in milliseconds.
+    pub(super) monitored_since: Option<i64>,
+    /// Reported to users, but not a [`Problem`], which would page.
+    other_cluster: Option<String>,
     complete_until: Option<i64>,
     watermark_failure: Option<String>,
     query_failure: Option<QueryFailure>,
@@ -61,6 +65,23 @@ impl Observed {
         let time = result.map_err(|reason| Unavailable(format!("history.external: {reason}")))?;
         Ok(*self.complete_until.insert(time))
     }
+
+    /// Records a cluster that is writing series which this one reads. A predecessor of this cluster stopped before
+    /// this node started, so its watermarks do not count, even if the store returns them late.
+    pub(super) fn record_other_clusters(&mut self, clusters: &BTreeMap<String, Watermarks>) {
+        let Some(since) = self.monitored_since else { return };
+        let writing = clusters.iter().find(|(_, senders)| senders.values().any(|at| *at > since));
+        let problem = writing.map(|(id, _)| {
+            format!(
+                "queries and rules also read the series of another cluster (id {id}) that writes \
+                 to this store; set distinct `history.external.labels` on every cluster"
+            )
+        });
+        if let (Some(reason), None) = (&problem, &self.other_cluster) {
+            warn!(reason, "the external store is shared without distinct labels");
+        }
+        self.other_cluster = problem;
+    }
 }
 
 impl History {
@@ -84,6 +105,9 @@ impl History {
         if problems.is_empty() && shared.external_since().is_some() {
             let reports = shared.external.peer_reports.lock();
             problems.extend(reports.iter().flat_map(|report| report.problems.clone()));
+        }
+        if shared.external_since().is_some() {
+            problems.extend(shared.external.observed.lock().other_cluster.clone());
         }
         problems.sort();
         problems.dedup();
@@ -155,5 +179,34 @@ impl Shared {
             ConstCounter::new(count).encode(family.encode_family(&[("reason", loss.as_str())])?)?;
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn other_cluster(watermark: i64) -> BTreeMap<String, Watermarks> {
+        let senders = Watermarks::from([("1".to_owned(), watermark), ("2".to_owned(), 7)]);
+        BTreeMap::from([("b".to_owned(), senders)])
+    }
+
+    #[test]
+    fn another_cluster_is_reported_only_while_it_writes() {
+        let mut observed = Observed { monitored_since: Some(100), ..Observed::default() };
+
+        // The store is slow to return the last watermarks of a predecessor.
+        for stale in [90, 99] {
+            observed.record_other_clusters(&other_cluster(stale));
+            assert_eq!(observed.other_cluster, None);
+        }
+
+        observed.record_other_clusters(&other_cluster(101));
+        let problem = observed.other_cluster.clone().unwrap();
+        assert!(problem.contains("(id b)"), "{problem}");
+        assert!(problem.contains("distinct `history.external.labels`"), "{problem}");
+
+        observed.record_other_clusters(&BTreeMap::new());
+        assert_eq!(observed.other_cluster, None);
     }
 }

@@ -1,5 +1,6 @@
 //! Finds out how far the store is complete. Each node's queue and the forwarded journal write a watermark series, which
-//! is read back through the query API. That detects a delay, an empty result, and endpoints of different tenants.
+//! is read back through the query API. That detects a delay, an empty result, endpoints of different tenants, and
+//! another cluster whose series this one reads.
 //!
 //! Invariant: a watermark is written only after everything that its sender had at that time.
 
@@ -68,6 +69,9 @@ fn selector(shared: &Shared, external_labels: &Labels) -> Labels {
     external_labels.with(NAME, METRIC).with(CLUSTER, &shared.shards.cluster().id.to_string())
 }
 
+/// The watermarks of one cluster, by sender.
+pub(super) type Watermarks = BTreeMap<String, i64>;
+
 /// The outcome of the last query.
 pub(super) struct Confirmation {
     began: Instant,
@@ -98,23 +102,38 @@ impl History {
         let began = Instant::now();
         let found = timeout(QUERY_TIMEOUT, Box::pin(self.read_watermarks(&external))).await;
         let found = found.unwrap_or_else(|_| Err("the store does not respond".to_owned()));
-        let result = found.map_err(|reason| format!("queries fail: {reason}")).and_then(|found| {
+        let found = found.map_err(|reason| format!("queries fail: {reason}"));
+        let result = found.and_then(|mut clusters| {
+            let own = clusters.remove(&shared.shards.cluster().id.to_string()).unwrap_or_default();
+            shared.external.observed.lock().record_other_clusters(&clusters);
             let oldest = shared.now() - external.max_delay.0.cast_signed();
-            complete_until(&found, &live_senders(shared), since, oldest)
+            complete_until(&own, &live_senders(shared), since, oldest)
         });
         let result = shared.external.observed.lock().record(result);
         last.insert(Confirmation { began, result }).result.clone()
     }
 
-    async fn read_watermarks(&self, external: &External) -> Result<BTreeMap<String, i64>, String> {
-        let series = selector(&self.0, &external.labels);
-        let window = external.max_delay.as_duration().as_secs();
-        let query = format!("max by ({SENDER}) (max_over_time({series}[{window}s]))");
-        let found = self.query_store(&external.read, &query, self.0.now(), QUERY_TIMEOUT).await;
-        let watermark = |series: &promql::Series| {
-            Some((series.labels.get(SENDER).to_owned(), *series.samples.values.first()? as i64))
+    /// Returns the watermarks of every cluster whose series this one reads, by cluster id.
+    async fn read_watermarks(
+        &self,
+        external: &External,
+    ) -> Result<BTreeMap<String, Watermarks>, String> {
+        // A watermark replaces a configured label of this name, so it would match the filter of any cluster.
+        let series = if external.labels.get(CLUSTER).is_empty() {
+            external.labels.with(NAME, METRIC)
+        } else {
+            selector(&self.0, &external.labels)
         };
-        Ok(found.map_err(|error| error.0)?.iter().filter_map(watermark).collect())
+        let window = external.max_delay.as_duration().as_secs();
+        let query = format!("max by ({CLUSTER}, {SENDER}) (max_over_time({series}[{window}s]))");
+        let found = self.query_store(&external.read, &query, self.0.now(), QUERY_TIMEOUT).await;
+        let mut clusters = BTreeMap::<String, Watermarks>::new();
+        for series in found.map_err(|error| error.0)? {
+            let Some(time) = series.samples.values.first() else { continue };
+            let cluster = clusters.entry(series.labels.get(CLUSTER).to_owned()).or_default();
+            cluster.insert(series.labels.get(SENDER).to_owned(), *time as i64);
+        }
+        Ok(clusters)
     }
 }
 
@@ -131,7 +150,7 @@ fn live_senders(shared: &Shared) -> BTreeMap<String, String> {
 
 /// Returns the lowest watermark, unless it is before `oldest`. Nothing is due from before the switch at `since`.
 fn complete_until(
-    found: &BTreeMap<String, i64>,
+    found: &Watermarks,
     senders: &BTreeMap<String, String>,
     since: i64,
     oldest: i64,
@@ -153,6 +172,8 @@ fn complete_until(
 /// Checks the store even if no rule does, and finds the dead nodes.
 pub(super) async fn monitor(shared: &Arc<Shared>) {
     let history = History(Arc::clone(shared));
+    let started = shared.now();
+    shared.external.observed.lock().monitored_since = Some(started);
     loop {
         let peers = shared.peers();
         let pings: Vec<_> = peers.iter().map(|node| shared.shards.is_reachable(*node)).collect();

@@ -1,4 +1,6 @@
-//! Benchmark 5, in a cluster: memory per resource on followers.
+//! Benchmark 5: memory per resource on the leader and on followers.
+//!
+//! The result is the slope between two sizes, which excludes the fixed cost of an empty node.
 //!
 //! Two of three nodes are drained, so the third leads every shard. Each size is measured after restarting all three,
 //! because recent writes stay in RocksDB's memtables for a while and would be attributed to the resources.
@@ -14,18 +16,15 @@ use harness::{
 use serde_json::json;
 
 use super::{
-    super::{
-        Bench,
-        ours::{self, cluster::Cluster, name},
-    },
-    slope_kib,
+    Bench,
+    ours::{self, cluster::Cluster, name},
 };
 use crate::{
     plan::Plan,
     report::{Outcome, Row, Target},
 };
 
-pub(in super::super) const BENCH: Bench = Bench {
+pub(super) const BENCH: Bench = Bench {
     number: 5,
     name: "followers",
     description: "resident memory per resource on the followers and on the leader",
@@ -99,6 +98,13 @@ async fn measure(cluster: &mut Cluster, resources: usize) -> Result<Point> {
     Ok(Point { resources, leader: bytes[0], follower: bytes[1].max(bytes[2]) })
 }
 
+/// Returns the KiB per resource between two (resource count, bytes) points.
+#[expect(clippy::cast_precision_loss, reason = "bytes of memory are far below 2^53")]
+fn slope_kib(first: (usize, u64), last: (usize, u64)) -> Option<f64> {
+    let resources = last.0.checked_sub(first.0).filter(|more| *more > 0)?;
+    Some((last.1 as f64 - first.1 as f64) / resources as f64 / 1024.0)
+}
+
 fn outcome(points: &[Point]) -> Outcome {
     let slopes = |of: fn(&Point) -> u64| -> Vec<f64> {
         let ends = points.chunks(SIZES.len()).filter_map(|ends| {
@@ -114,7 +120,7 @@ fn outcome(points: &[Point]) -> Outcome {
             .target(Target::AtMost(4.0))
             .samples(slopes(|point| point.follower), Vec::new()),
         Row::new(workload.as_str(), "KiB per resource, leader of all shards")
-            .target(Target::AtMost(12.0))
+            .target(Target::AtMost(10.0))
             .samples(slopes(|point| point.leader), Vec::new()),
     ];
     let notes = [
@@ -131,5 +137,17 @@ fn outcome(points: &[Point]) -> Outcome {
         notes: notes.map(str::to_owned).to_vec(),
         extra: Some(json!({ "points": points })),
         ..Outcome::default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn slope_excludes_the_cost_of_an_empty_node() {
+        let (first, last) = ((1_000, 101_024_000), (2_000, 102_048_000));
+        assert_eq!(slope_kib(first, last), Some(1.0));
+        assert_eq!(slope_kib(first, first), None);
     }
 }
