@@ -91,6 +91,8 @@ pub(crate) struct ResourceState {
     resource: Arc<ScheduledResource>,
     /// The declaration that `probe` was built from.
     unsealed: Unsealed,
+    /// True if the declaration is sealed. Cached, because finding out searches its document.
+    is_sealed: bool,
     probe: Arc<dyn Probe>,
     /// For a source: stops its feeder when dropped.
     feeding: Option<DropGuard>,
@@ -125,6 +127,7 @@ impl Actor for ResourceActor {
         let uncheckable = UncheckableState::at_start(&resource, resource_context.now());
         let (in_flight, newest, waiting) = (None, None, None);
         Ok(ResourceState {
+            is_sealed: resource.spec.check.sealed().is_some(),
             resource,
             unsealed,
             probe,
@@ -233,6 +236,7 @@ impl ResourceState {
     fn update_spec(&mut self, resource: Arc<ScheduledResource>) {
         let (is, was) = (&resource, &self.resource);
         if (&is.spec, is.origin) != (&was.spec, was.origin) {
+            self.is_sealed = resource.spec.check.sealed().is_some();
             self.unsealed = self.tools.reporter.shards.unsealed(&resource.spec);
             self.probe = self.tools.probe(&self.unsealed, resource.origin);
             self.feeding = self.tools.feed(&resource, &self.probe);
@@ -248,7 +252,7 @@ impl ResourceState {
 
     /// Rebuilds the probe if its keys have arrived or were rotated, which does not change the declaration.
     async fn refresh_keys(&mut self) {
-        if self.resource.spec.check.sealed().is_none() {
+        if !self.is_sealed {
             return;
         }
         let shards = self.tools.reporter.shards.clone();

@@ -127,7 +127,8 @@ impl Requester<'_> {
         let sending = async {
             match version {
                 Version::Http1 => http1::send(stream, request, peer).await,
-                Version::Http2 => http2::send(stream, url.scheme(), request, peer).await,
+                // Boxed like the handshake, because every request would otherwise allocate and copy its large state.
+                Version::Http2 => Box::pin(http2::send(stream, url.scheme(), request, peer)).await,
             }
         };
         let response =
@@ -191,19 +192,19 @@ impl Requester<'_> {
             Version::Http2 => &[b"h2", b"http/1.1"],
         };
         let (tls_settings, timings) = ((&identity, &credentials), &mut stats.timings);
-        let session =
-            match tls.handshake(connection, tls_settings, protocols, budget, timings).await {
-                Err(error) if version == Version::Http1 && error == no_protocol() => {
-                    return Err(AttemptError::WrongVersion(Version::Http2));
-                }
-                other => other,
-            };
+        let handshake = tls.handshake(connection, tls_settings, protocols, budget, timings);
+        let session = match Box::pin(handshake).await {
+            Err(error) if version == Version::Http1 && error == no_protocol() => {
+                return Err(AttemptError::WrongVersion(Version::Http2));
+            }
+            other => other,
+        };
         self.assess(url, &identity, session.as_ref().ok());
         let session = session?;
         let (expiry, verdict) = session.verify(&credentials, &identity);
         stats.expiry = expiry;
         if let Err(error) = verdict {
-            session.close(budget).await;
+            Box::pin(session.close(budget)).await;
             return Err(error.into());
         }
         let version =

@@ -18,6 +18,9 @@ use super::{
     sniff::SniffingStream,
 };
 
+/// Most request heads are shorter, so that encoding them allocates only once.
+const USUAL_REQUEST_HEAD: usize = 512;
+
 type Reader = BufReader<SniffingStream<CloseOnDrop>>;
 
 /// The reason that a response cannot be read.
@@ -70,7 +73,10 @@ pub(super) async fn send(
 
 fn encode(request: &Request<Bytes>) -> Vec<u8> {
     let (method, body) = (request.method(), request.body());
-    let mut bytes = format!("{method} {} HTTP/1.1\r\n", request.uri()).into_bytes();
+    let mut bytes = Vec::with_capacity(USUAL_REQUEST_HEAD + body.len());
+    // Writing to a vector cannot fail.
+    let _ =
+        io::Write::write_fmt(&mut bytes, format_args!("{method} {} HTTP/1.1\r\n", request.uri()));
     for (name, value) in request.headers() {
         for part in [name.as_str().as_bytes(), b": ", value.as_bytes(), b"\r\n"] {
             bytes.extend_from_slice(part);
