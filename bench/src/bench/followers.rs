@@ -10,7 +10,7 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use futures_util::FutureExt;
 use harness::{
-    Config,
+    Config, Node,
     targets::{Protocol, Targets},
 };
 use serde_json::json;
@@ -74,16 +74,14 @@ fn declaration(number: usize, address: &str) -> (String, serde_json::Value) {
 async fn measure(cluster: &mut Cluster, resources: usize) -> Result<Point> {
     // A first check that is due during the restart would be missed, and the next is an hour later.
     ours::wait_until_checked(&cluster.nodes[0], resources).await?;
-    for node in &mut cluster.nodes {
-        node.stop().await?;
-        node.start_process()?;
-    }
+    restart(&mut cluster.nodes[0], resources).await?;
     cluster.formed().await?;
     for follower in 1..cluster.nodes.len() {
         cluster.drain(follower).await?;
     }
-    for node in &cluster.nodes {
-        ours::wait_until_checked(node, resources).await?;
+    // After the drain, so that these processes never lead: the allocator would retain the memory of their actors.
+    for follower in &mut cluster.nodes[1..] {
+        restart(follower, resources).await?;
     }
     tokio::time::sleep(SETTLE).await;
     let bytes: Vec<u64> = cluster
@@ -96,6 +94,13 @@ async fn measure(cluster: &mut Cluster, resources: usize) -> Result<Point> {
     }
     cluster.formed().await?;
     Ok(Point { resources, leader: bytes[0], follower: bytes[1].max(bytes[2]) })
+}
+
+async fn restart(node: &mut Node, resources: usize) -> Result<()> {
+    node.stop().await?;
+    node.start_process()?;
+    node.ready(ours::START_TIMEOUT).await?;
+    ours::wait_until_checked(node, resources).await
 }
 
 /// Returns the KiB per resource between two (resource count, bytes) points.
