@@ -8,7 +8,7 @@
 name: bellwether
 
 x-program: &program
-  image: bellwether:${BELLWETHER_VERSION:-0.4.0}
+  image: bellwether:${BELLWETHER_VERSION:-0.5.0}
   read_only: true
   cap_drop: [ALL]
   security_opt: [no-new-privileges:true]

@@ -9,7 +9,7 @@ metadata:
   labels:
     app.kubernetes.io/name: bellwether
     app.kubernetes.io/instance: bellwether
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
 spec:
   maxUnavailable: 1
   selector:
@@ -27,7 +27,7 @@ metadata:
   labels:
     app.kubernetes.io/name: bellwether
     app.kubernetes.io/instance: bellwether
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
   annotations:
     # Client-side apply copies the object into an annotation, which is limited to 256 KiB.
     argocd.argoproj.io/sync-options: ServerSideApply=true
@@ -70,7 +70,7 @@ metadata:
   labels:
     app.kubernetes.io/name: bellwether
     app.kubernetes.io/instance: bellwether
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
   annotations:
     # Client-side apply copies the object into an annotation, which is limited to 256 KiB.
     argocd.argoproj.io/sync-options: ServerSideApply=true
@@ -106,7 +106,7 @@ metadata:
   labels:
     app.kubernetes.io/name: bellwether
     app.kubernetes.io/instance: bellwether
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
   annotations:
     argocd.argoproj.io/sync-options: ServerSideApply=true
     kubernetes.io/description: A copy of the declarations. The nodes read only bellwether-files.
@@ -126,7 +126,7 @@ metadata:
   labels:
     app.kubernetes.io/name: bellwether
     app.kubernetes.io/instance: bellwether
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
   annotations:
     argocd.argoproj.io/sync-wave: "-2"
     kubernetes.io/description: >-
@@ -147,7 +147,7 @@ metadata:
   labels:
     app.kubernetes.io/name: bellwether
     app.kubernetes.io/instance: bellwether
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
 spec:
   type: ClusterIP
   ipFamilyPolicy: PreferDualStack
@@ -167,7 +167,7 @@ metadata:
   labels:
     app.kubernetes.io/name: bellwether
     app.kubernetes.io/instance: bellwether
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
 spec:
   clusterIP: None
   ipFamilyPolicy: PreferDualStack
@@ -186,7 +186,7 @@ metadata:
   labels:
     app.kubernetes.io/name: bellwether
     app.kubernetes.io/instance: bellwether
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
 spec:
   replicas: 3
   serviceName: bellwether-peers
@@ -230,7 +230,7 @@ spec:
           value: /etc/bellwether-certs/$(POD_NAME).key
         - name: BELLWETHER_SERVER
           value: unix:/var/lib/bellwether
-        image: bellwether:0.4.0
+        image: bellwether:0.5.0
         imagePullPolicy: IfNotPresent
         lifecycle:
           preStop:

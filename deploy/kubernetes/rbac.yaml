@@ -14,7 +14,7 @@ metadata:
   labels:
     app.kubernetes.io/name: bellwether
     app.kubernetes.io/instance: bellwether
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
 ---
 # Read-only access, without Secrets, ConfigMaps or logs. If a permission is missing, `bellwether source list` names it and
 # the remaining resources are still monitored.
