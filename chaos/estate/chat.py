@@ -1,4 +1,4 @@
-"""A chat server that accepts Slack's incoming webhooks, with one channel per team."""
+"""A chat server that accepts Slack's incoming webhooks, with one channel per team, and ntfy's messages for people."""
 
 import html
 import json
@@ -6,6 +6,8 @@ import time
 from dataclasses import dataclass
 
 from .system import Json, Server, log
+
+PUSH_PATH = "/push"
 
 
 @dataclass(frozen=True)
@@ -27,13 +29,22 @@ class Chat:
     def receiver(self, channel: str) -> Json:
         return {"name": channel, "slack_configs": [{"api_url": f"{self.server.url}/{channel}", "send_resolved": True}]}
 
+    def push_receiver(self) -> Json:
+        """Returns the receiver for contact methods. A person's topic counts as a channel."""
+        return {"name": "push", "contacts": "only", "ntfy_configs": [{"url": self.server.url + PUSH_PATH}]}
+
     def _receive(self, path: str, body: bytes) -> tuple[int, str]:
-        content = json.loads(body)["attachments"][0]
-        message = Message(
-            time.time(), path[1:], html.unescape(content["title"]), html.unescape(content.get("text", ""))
-        )
+        content = json.loads(body)
+        if path == PUSH_PATH:
+            self._record(Message(time.time(), content["topic"], content["title"], content["message"]))
+            return 200, json.dumps({"id": str(len(self.messages))})
+        attachment = content["attachments"][0]
+        title = html.unescape(attachment["title"])
+        self._record(Message(time.time(), path[1:], title, html.unescape(attachment.get("text", ""))))
+        return 200, "ok"
+
+    def _record(self, message: Message) -> None:
         self.messages.append(message)
         log(f"  {message}")
         with open("chat.log", "a") as file:
             file.write(f"{message}\n{message.text}\n\n")
-        return 200, "ok"

@@ -35,6 +35,10 @@ class Fault:
     dependent_page: Page | None = None
     # The page that a maintenance window prevents.
     muted_page: Page | None = None
+    # The person who was on call before this fault's handover.
+    previous_channel: str = ""
+    # The name of a fault of the same resource, which must have paged before this one starts.
+    follows: str = ""
 
 
 class Company:

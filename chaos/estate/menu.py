@@ -60,6 +60,9 @@ def execute(company: Company, active: set[str], name: str) -> None:
     elif name == "topic" and company.topic:
         log(company.topic.verify(seconds=10))
     elif fault := company.faults.get(name):
+        if fault.follows and active.isdisjoint([name, fault.follows]):
+            log(f"Start `{fault.follows}` first, and wait for its page.")
+            return
         (fault.repair if name in active else fault.inject)()
         active ^= {name}
         log(f"{'Started' if name in active else 'Ended'}: {fault.title}")

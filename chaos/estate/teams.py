@@ -25,13 +25,18 @@ def invite(company: Company) -> None:
         add_user(company, team, ["--role=operator", f"--selector=team={team}"])
 
 
-def add_user(company: Company, name: str, rights: list[str]) -> None:
-    """Creates a user and accepts the invitation. The script as-NAME runs commands with the same rights."""
+def accept(company: Company, invitation: str) -> None:
     cluster = copy.copy(company.cluster)
     # A development build on a busy machine takes many seconds to hash a password.
     cluster.timeout = 60
-    link = cluster.cli("user", "create", name, *rights).strip()
-    cluster.request("/auth/set-password", {"key": re.split("[#=]", link)[-1], "password": company.password})
+    key = re.split("[#=]", invitation.strip())[-1]
+    cluster.request("/auth/set-password", {"key": key, "password": company.password})
+
+
+def add_user(company: Company, name: str, rights: list[str]) -> None:
+    """Creates a user and accepts the invitation. The script as-NAME runs commands with the same rights."""
+    cluster = company.cluster
+    accept(company, cluster.cli("user", "create", name, *rights))
     company.tokens[name] = cluster.cli("token", "create", f"{name}-cli", *rights).strip()
     Path(f"{name}.token").touch(0o600)
     Path(f"{name}.token").write_text(company.tokens[name])

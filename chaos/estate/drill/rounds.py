@@ -13,15 +13,18 @@ SYSTEMS = [
     *([name] for name in ["site", "hang", "payments", "certificate", "deploy", "deployment", "branch"]),
     ["missed-job"],
     ["failed-job"],
+    ["queue", "second-queue"],
+    ["on-call", "handover"],
+    ["machine", "reboot"],
     ["failover", "lag"],
     ["redis", "redis-full"],
-    ["switch", "uplink", "host", "firmware", "disk", "container", "stop-container"],
+    ["switch", "uplink", "host", "firmware", "disk", "second-disk", "container", "stop-container"],
     ["rollout", "node", "drain", "release"],
     ["instance", "region", "stop-instance"],
 ]
 SYSTEM_OF = {name: system for system in SYSTEMS for name in system}
 # These write to the monitor's API, which needs a quorum.
-WRITERS = {"deploy", "deployment", "firmware"}
+WRITERS = {"deploy", "deployment", "firmware", "reboot", "handover"}
 # A port that goes down twice in ten minutes is flapping, which rightly pages. These rounds in between prevent that.
 PORT_OUTAGES = {"switch", "uplink", "host", "firmware"}
 PORT_REST_ROUNDS = 3

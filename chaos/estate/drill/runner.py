@@ -4,6 +4,7 @@ import contextlib
 import json
 import math
 import re
+import threading
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -39,6 +40,8 @@ class Drill:
         self.rounds: dict[float, Round] = {}
         self.failed_steps: list[Finding] = []
         self.notes: list[str] = []
+        # Each waits for the page of a first fault.
+        self.second_faults: list[threading.Thread] = []
         self.leader = "n1"
 
     @contextlib.contextmanager
@@ -49,26 +52,48 @@ class Drill:
             announce(f"Failed: {name}: {error!r}")
             self.failed_steps.append(Finding(Count.FAILED_STEP, time.time(), f"{name}: {error!r}"))
 
-    def inject(self, name: str) -> Outage:
+    def inject(self, name: str, first: Outage | None = None) -> Outage:
         fault = self.company.faults[name]
         announce(fault.title)
-        self.outages.append(outage := Outage(name, fault.page, time.time(), muted=fault.muted_page))
+        outage = Outage(
+            name, fault.page, time.time(), muted=fault.muted_page, previous_channel=fault.previous_channel, first=first
+        )
+        self.outages.append(outage)
         if fault.dependent_page:
             self.outages.append(Outage(name, fault.dependent_page, outage.start))
         with self.step(name):
             fault.inject()
         return outage
 
+    def begin(self, name: str) -> Outage:
+        """Injects an outage. For a second fault, it injects and returns the first, and leaves the rest to a thread."""
+        if not (follows := self.company.faults[name].follows):
+            return self.inject(name)
+        first = self.inject(follows)
+
+        def inject_after_page() -> None:
+            while not self.verdict().pages(first) and time.time() < self.verdict().next_deadline(first):
+                time.sleep(1)
+            self.inject(name, first)
+
+        thread = threading.Thread(target=inject_after_page, daemon=True)
+        thread.start()
+        self.second_faults.append(thread)
+        return first
+
     def repair(self, outage: Outage) -> None:
-        announce(f"Repairing {outage.name}")
-        for one in self.with_dependents([outage]):
+        related = self.with_dependents([outage])
+        for one in related:
             one.repaired = time.time()
-        with self.step(f"the repair of {outage.name}"):
-            self.company.faults[outage.name].repair()
+        for name in dict.fromkeys(one.name for one in related):
+            announce(f"Repairing {name}")
+            with self.step(f"the repair of {name}"):
+                self.company.faults[name].repair()
 
     def with_dependents(self, outages: list[Outage]) -> list[Outage]:
+        """Adds the pages of other teams, and the second faults."""
         injections = {(outage.name, outage.start) for outage in outages}
-        return [outage for outage in self.outages if (outage.name, outage.start) in injections]
+        return [one for one in self.outages if (one.name, one.start) in injections or one.first in outages]
 
     def verdict(self) -> Verdict:
         return Verdict(list(self.company.chat.messages), self.outages, self.disruptions)
@@ -133,7 +158,7 @@ class Drill:
 
         def inject() -> list[Outage]:
             time.sleep(plan.delay if moment is Moment.BEFORE else 0)
-            return [self.inject(name) for name in plan.outages]
+            return [self.begin(name) for name in plan.outages]
 
         def repair() -> list[Outage]:
             time.sleep(plan.delay if moment is Moment.RECOVERY else 0)
@@ -146,6 +171,8 @@ class Drill:
             self.wait_for_detection(outages)
             time.sleep(plan.delay)
             self.disrupt(plan, lambda: outages)
+        while self.second_faults:
+            self.second_faults.pop().join()
         self.wait_for_messages(outages)
         if moment is Moment.RECOVERY:
             sleep_until(outages[-1].start + hold - plan.delay)

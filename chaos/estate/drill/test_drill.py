@@ -9,6 +9,7 @@ from dataclasses import replace
 
 from ..chat import Message
 from ..company import Page
+from ..parts import office
 from ..parts.monitor import FAULTS, Kind
 from . import rounds
 from .report import Report, Result
@@ -132,6 +133,93 @@ class PlannedWork(unittest.TestCase):
         self.assertEqual(judge_planned(self.page), [Count.MISSED_MUTE, Count.NOT_RESOLVED])
         misrouted = [replace(message, channel="data") for message in (self.page, self.withdrawal)]
         self.assertEqual(judge_planned(*misrouted), [Count.MISSED_MUTE, Count.MISROUTED])
+
+
+def counts(messages: list[Message], outages: list[Outage], *disruptions: Disruption) -> list[Count]:
+    verdict = Verdict(sorted(messages, key=lambda message: message.at), outages, list(disruptions))
+    return [finding.count for finding in verdict.findings(math.inf)]
+
+
+class Machines(unittest.TestCase):
+    outage = Outage("machine", office.MAIL_PAGE, start=5, repaired=300)
+    ping = "mail-ping is CRITICAL: the machine does not respond"
+    agent = "agent:mail is CRITICAL: the machine does not respond"
+    page = firing(20, ping, channel="platform")
+    recovery = resolved(310, "mail-ping is back up", "platform")
+
+    def test_one_page_from_any_view_passes(self) -> None:
+        for summary in [self.ping, self.agent]:
+            self.assertEqual(counts([firing(20, summary, channel="platform"), self.recovery], [self.outage]), [])
+
+    def test_a_page_or_recovery_from_a_second_view_is_a_repeat(self) -> None:
+        for second in [
+            firing(60, self.agent, channel="platform"),
+            resolved(320, "agent:mail is back up", "platform"),
+        ]:
+            self.assertEqual(counts([self.page, second, self.recovery], [self.outage]), [Count.REPEATED])
+
+    def test_an_unconfirmed_page_from_a_second_view_is_a_repeat(self) -> None:
+        messages = [replace(self.page, at=80), self.recovery]
+        for summary in [self.ping, self.agent]:
+            messages.append(firing(40, UNCONFIRMED + summary, channel="platform"))
+            messages.append(resolved(75, UNCONFIRMED + summary, "platform"))
+        no_quorum = Disruption(FAULTS["kill-two"], "n1", False, 0, 70)
+        self.assertEqual(counts(messages, [self.outage], no_quorum), [Count.UNCONFIRMED, Count.REPEATED])
+
+
+class OnCall(unittest.TestCase):
+    outage = Outage("handover", Page("bob", "shop is", "503"), start=12, repaired=300, previous_channel="ann")
+
+    def to(self, person: str) -> list[Message]:
+        return [replace(message, channel=person) for message in (PAGE, RECOVERY)]
+
+    def test_only_the_person_on_call_may_be_paged(self) -> None:
+        self.assertEqual(counts(self.to("bob"), [self.outage]), [])
+        self.assertEqual(counts(self.to("ann"), [self.outage]), [Count.MISROUTED] * 2)
+        self.assertIn(Count.MISROUTED, counts(self.to("bob") + self.to("ann"), [self.outage]))
+
+    def test_only_a_node_that_was_cut_off_before_the_handover_may_page_the_previous_person(self) -> None:
+        for person, node, cut_at, misrouted in [
+            ("ann", "n2", 10, []),
+            ("ann", "n2", 13, [Count.MISROUTED]),
+            ("ann", "n1", 10, [Count.MISROUTED]),
+            ("shop", "n2", 10, [Count.MISROUTED]),
+        ]:
+            unconfirmed = [firing(60, UNCONFIRMED + DOWN, channel=person), resolved(80, UNCONFIRMED + DOWN, person)]
+            cut = Disruption(FAULTS["two-links"], node, False, cut_at, 70)
+            self.assertEqual(counts(self.to("bob") + unconfirmed, [self.outage], cut), [Count.UNCONFIRMED, *misrouted])
+
+
+class SecondFaults(unittest.TestCase):
+    first = firing(20, "orders is CRITICAL: parcels")
+    second = firing(40, "orders is CRITICAL: parcels; refunds")
+    recovery = resolved(310, "orders has recovered")
+
+    def judge(self, *messages: Message) -> list[Count]:
+        first = Outage("queue", Page("shop", "orders ", "parcels"), start=5, repaired=300)
+        second = Outage("second-queue", Page("shop", "orders ", "refunds"), start=25, repaired=300, first=first)
+        return counts(list(messages), [first, second])
+
+    def test_a_page_for_each_fault_and_one_recovery_pass(self) -> None:
+        self.assertEqual(self.judge(self.first, self.second, self.recovery), [])
+
+    def test_each_deviation_is_counted(self) -> None:
+        first_again = replace(self.first, at=50)
+        for expected, messages in [
+            ([Count.MISSED], [self.recovery]),
+            ([Count.REPEATED, Count.MISSED], [first_again, self.recovery]),
+            ([Count.REPEATED], [self.second, first_again, self.recovery]),
+            ([Count.REPEATED], [self.second, self.second, self.recovery]),
+            ([Count.REPEATED], [self.second, self.recovery, self.recovery]),
+            ([Count.MISROUTED], [replace(self.second, channel="data"), self.recovery]),
+            ([Count.NOT_RESOLVED], [self.second]),
+            ([Count.NOT_RESOLVED, Count.REPEATED], [self.second, self.recovery, replace(self.second, at=320)]),
+        ]:
+            self.assertEqual(self.judge(self.first, *messages), expected, messages)
+
+    def test_a_recovery_between_the_faults_is_false(self) -> None:
+        early = replace(self.recovery, at=30)
+        self.assertIn(Count.FALSE, self.judge(self.first, early, self.second, self.recovery))
 
 
 class Reports(unittest.TestCase):

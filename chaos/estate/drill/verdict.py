@@ -28,7 +28,10 @@ WORSE_SECONDS = 300
 # These need the history store.
 RULES = {"payments", "deployment"}
 # A node detects these without a quorum, because they need no rule, source, agent or pushed report.
-CHECKS = {"site", "hang", "certificate", "redis", "redis-full", "failover", "lag", "host"}
+CHECKS = {
+    *("site", "hang", "certificate", "queue", "second-queue", "on-call", "handover"),
+    *("redis", "redis-full", "failover", "lag", "host", "machine"),
+}
 # Without a quorum no source reports the switch, so the host behind it pages.
 SYMPTOMS = {"switch": "printer is", "firmware": "printer is"}
 
@@ -68,9 +71,16 @@ class Outage:
     repaired: float = math.inf
     # The page that a mute, made at `start`, prevents.
     muted: Page | None = None
+    # The person who was on call until `start`.
+    previous_channel: str = ""
+    # The open outage of the same resource that this one adds a fault to. Both end with the recovery of that one.
+    first: "Outage | None" = None
 
     def explains(self, notice: Notice) -> bool:
         if not self.expected or notice.message.at < self.start or notice.own_alert:
+            return False
+        # Any other message about the resource belongs to the first fault, where a page counts as a repeat.
+        if self.first and not (notice.is_firing and re.search(self.expected.cause, notice.summary)):
             return False
         symptom = SYMPTOMS.get(self.name) if notice.unconfirmed_by else None
         return any(re.search(subject, notice.subject) for subject in [self.expected.subject, symptom] if subject)
@@ -88,6 +98,11 @@ class Disruption:
 
     def blocks(self, outage: str) -> bool:
         return self.fault.blocks or (self.fault.kind is Kind.STORE and outage in RULES)
+
+    def has_cut_off(self, notice: Notice) -> bool:
+        """True if this fault's node has sent the notice while it could not learn of changes."""
+        is_cut_off = "AlertingDown" in (self.fault.alert, *self.fault.optional)
+        return is_cut_off and notice.unconfirmed_by == self.node and notice.message.at < self.end
 
 
 class Verdict:
@@ -126,8 +141,7 @@ class Verdict:
 
     def missed_mute(self, notice: Notice, disruption: Disruption) -> Outage | None:
         """Returns the planned work that a node has paged for while it was cut off, if it was muted after the cut."""
-        is_cut_off = "AlertingDown" in (disruption.fault.alert, *disruption.fault.optional)
-        if not is_cut_off or notice.unconfirmed_by != disruption.node or notice.message.at >= disruption.end:
+        if not disruption.has_cut_off(notice):
             return None
         return next((work for work in self.planned if work.start >= disruption.start and work.explains(notice)), None)
 
@@ -148,7 +162,11 @@ class Verdict:
         return [notice for notice in self.by_cause[outage] if notice.is_firing]
 
     def is_open(self, outage: Outage) -> bool:
-        return any(notice.is_firing for notice in self.by_cause[outage][-1:])
+        if outage.first:
+            return False
+        faults = [one for one in self.outages if outage in (one, one.first)]
+        listed = sorted((notice for one in faults for notice in self.by_cause[one]), key=lambda one: one.message.at)
+        return any(notice.is_firing for notice in listed[-1:])
 
     def is_settled(self, outage: Outage) -> bool:
         """True if the latest message that the outage calls for has arrived."""
@@ -218,11 +236,16 @@ class Verdict:
             outage = self.outage_of(notice)
             if not outage and (outage := self.missed_mute(notice, disruption)):
                 count = Count.MISSED_MUTE
-            yield self.repeat(notice) if notice.key in seen else Finding(count, disruption.start, str(notice))
-            seen.add(notice.key)
-            channel = outage.expected.channel if outage and outage.expected else "monitoring"
+            # An outage pages once, whichever view of a machine reports it, and a second fault is another outage.
+            key = (notice.message.channel, notice.unconfirmed_by, outage or notice.key)
+            yield self.repeat(notice) if key in seen else Finding(count, disruption.start, str(notice))
+            seen.add(key)
+            channels = [outage.expected.channel if outage and outage.expected else "monitoring"]
+            # A node that was cut off before a handover pages by the last schedule that it knows.
+            if outage and outage.start >= disruption.start and disruption.has_cut_off(notice):
+                channels.append(outage.previous_channel)
             # A team is notified of the failures of its own receiver.
-            if notice.message.channel != channel and f"channel={notice.message.channel}/" not in notice.labels:
+            if notice.message.channel not in channels and f"channel={notice.message.channel}/" not in notice.labels:
                 yield finding(Count.MISROUTED, notice)
         deadline = self.deadline(disruption.end, timeout=RECOVERY_TIMEOUT)
         # The next fault can keep the same alert firing.

@@ -3,12 +3,13 @@
 from .. import teams
 from ..company import Company
 from ..system import UnavailableError, log
-from . import cart, cloud, history, job, kubernetes, monitor, office, postgres, pulsar, redis, web
+from . import cart, cloud, history, job, kubernetes, monitor, office, postgres, pulsar, redis, support, web
 
 PARTS = {
     "web": web.start,
     "cart": cart.start,
     "job": job.start,
+    "support": support.start,
     "postgres": postgres.start,
     "redis": redis.start,
     "office": office.start,

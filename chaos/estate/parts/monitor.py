@@ -1,6 +1,7 @@
 """The monitor, and its own faults. Each fault is a context manager that is given the node to affect."""
 
 import copy
+import re
 import signal
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, ExitStack, contextmanager
@@ -171,9 +172,9 @@ def reconfigure(company: Company, _: str) -> Iterator[None]:
 
 @contextmanager
 def drift(company: Company, node: str) -> Iterator[None]:
-    """Gives one node a file that would send the shop's pages elsewhere."""
+    """Gives one node a file that would send the pages of the shop and of the person on call elsewhere."""
     file = Path(node, "bellwether.yaml")
-    file.write_text(file.read_text().replace("receiver: shop", "receiver: unrouted"))
+    file.write_text(re.sub("receiver: (shop|support-duty)", "receiver: unrouted", file.read_text()))
     company.cluster.cli("config", "reload", check=False)
     yield
     company.cluster.reconfigure(company.config)

@@ -1,8 +1,8 @@
 """Machines as network namespaces, joined by cables that can be cut. Switches run snmpd and lldpd.
 
 monitor ── core ══ floor ── files
-            │        │
-          branch   printer
+           │  │      │
+      branch  mail  printer
 """
 
 from pathlib import Path
@@ -10,16 +10,17 @@ from pathlib import Path
 from ..regions import ip, on
 from ..system import Process, component, program, run
 
-NUMBERS = {"monitor": 100, "core": 1, "floor": 2, "files": 11, "printer": 12, "branch": 13}
+NUMBERS = {"monitor": 100, "core": 1, "floor": 2, "files": 11, "printer": 12, "branch": 13, "mail": 14}
 ADDRESS = {name: f"192.0.2.{number}" for name, number in NUMBERS.items()}
 # The port nearer to the monitor, the other port, and the machines behind that one.
 CABLES: list[tuple[str, str, list[str]]] = [
-    ("monitor-eth0", "core-eth0", ["floor", "files", "printer", "branch"]),
+    ("monitor-eth0", "core-eth0", ["floor", "files", "printer", "branch", "mail"]),
     ("core-eth1", "floor-eth0", ["files", "printer"]),
     ("core-eth2", "floor-eth1", ["files", "printer"]),
     ("core-eth3", "branch-eth0", []),
     ("floor-eth2", "files-eth0", []),
     ("floor-eth3", "printer-eth0", []),
+    ("core-eth4", "mail-eth0", []),
 ]
 ROUTING = """cd /proc/sys/net/ipv4; echo 1 >ip_forward; echo 1 >conf/all/ignore_routes_with_linkdown
 echo 0 | tee conf/*/rp_filter"""

@@ -1,9 +1,11 @@
-"""Two switches, a printer, a file server with an agent and containers, and a branch with an agent."""
+"""Two switches, a printer, a file server with an agent and containers, a mail server, and a branch with an agent."""
 
 import json
 import secrets
 import sys
 import tempfile
+from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 from ..cluster import PORTS, url
@@ -14,6 +16,9 @@ from . import network
 from .network import ADDRESS, set_links
 
 FLOOR = f"device:lan:{ADDRESS['floor']}"
+DISKS = ["/srv/projects", "/srv/scans"]
+# Any view of the machine can be the one that pages.
+MAIL_PAGE = Page("platform", r"\] (agent:)?mail(-ping|-web)? is", "the machine does not respond")
 
 
 def port(switch: str, name: str) -> str:
@@ -30,13 +35,14 @@ def start(company: Company) -> None:
     network.build()
     start_switches(company)
     Path("agent.yaml").write_text("{}")
-    for name, step in {"the containers": start_containers, "the file server's disk": mount_disk}.items():
+    for name, step in {"the containers": start_containers, "the file server's disks": mount_disks}.items():
         try:
             step(company)
         except EstateError as reason:
             log(f"  left out {name}: {reason}")
     add_agent(company, "files", port("floor", "eth2"))
     add_agent(company, "branch", port("core", "eth3"))
+    start_mail(company)
     Path("till").mkdir()
     Process("till", *on("branch"), sys.executable, "-m", "http.server", "-b", "127.0.0.1", "-d", "till", 8000)
     company.resource("shop", "ENDPOINT", "till", url="http://127.0.0.1:8000/", probe_agent="branch")
@@ -78,33 +84,85 @@ def start_switches(company: Company) -> None:
     }
 
 
+def start_mail(company: Company) -> None:
+    """Adds a machine that one team sees through four views: its agent, a host check, a ping and a site."""
+    address = ADDRESS["mail"]
+    view = partial(company.resource, "platform", machine="mail")
+    view("SERVICE", "mail", id="agent:mail", check={"agent": {}})
+    view("HOST", "mail", check={"host": {}}, probe_agent="mail")
+    view("HOST", "mail-ping", host=address)
+    view("ENDPOINT", "mail-web", url=f"http://{address}:8000/")
+    Path("mail-web").mkdir()
+    site = Process("mail-web", *on("mail"), sys.executable, "-m", "http.server", "-d", "mail-web", 8000)
+    processes = [site]
+    company.cluster.after_bootstrap.append(lambda: processes.append(enrol(company, "mail")))
+
+    def crash() -> None:
+        # The cable goes first, because a machine that dies closes no connection.
+        set_links("down", "mail-eth0")
+        for process in processes:
+            process.kill()
+
+    def boot() -> None:
+        set_links("up", "mail-eth0")
+        for process in processes:
+            process.start()
+
+    machine = Fault("The mail server dies, which four of its views notice", MAIL_PAGE, crash, boot)
+    company.faults["machine"] = machine
+    company.faults["reboot"] = company.in_maintenance("The mail server reboots", "host:mail", machine)
+
+
 def add_agent(company: Company, name: str, switch_port: str) -> None:
     company.resource("network", "SERVICE", name, id=f"agent:{name}", check={"agent": {}}, depends_on=[switch_port])
     # The default thresholds would alert on the machine that runs the estate.
-    limits = {"disk_usage_percent:_srv": {"critical": 95}} if name == "files" and "disk" in company.faults else {}
+    disks = DISKS if name == "files" and "disk" in company.faults else []
+    limits = {f"disk_usage_percent:{mount.replace('/', '_')}": {"critical": 95} for mount in disks}
     company.resource("platform", "HOST", name, check={"host": {}}, probe_agent=name, thresholds=limits)
+    company.cluster.after_bootstrap.append(lambda: enrol(company, name))
 
-    def enrol() -> Process:
+
+def enrol(company: Company, name: str) -> Process:
+    def start_agent() -> Process:
         Path(f"{name}.token").write_text(company.cluster.json("agent", "token", "create", node="n1")["token"])
         servers = [f"--server={url(node)}" for node in PORTS]
         options = f"--name {name} --data-dir {name} --config agent.yaml --token-file {name}.token"
         return Process(name, *on(name), company.binaries / "bellwether-agent", *servers, *options.split())
 
-    company.cluster.after_bootstrap.append(lambda: wait_until(f"a token for {name}", enrol))
+    return wait_until(f"a token for {name}", start_agent)
 
 
-def mount_disk(company: Company) -> None:
+def mount_disks(company: Company) -> None:
     if any(path.is_relative_to("/srv") for path in [ROOT, Path.cwd(), company.binaries]):
         raise UnavailableError("its mount point /srv is in use")
-    # The host check ignores tmpfs, so the disk is a loop device.
-    run("mkfs.ext4", "-q", "-m", 0, "disk.ext4", "32M")
-    run("mount", "-o", "loop", "disk.ext4", "/srv")
-    company.faults["disk"] = Fault(
-        "The disk of the file server fills",
-        Page("platform", r"\] files is", "srv"),
-        lambda: run("dd", "if=/dev/zero", "of=/srv/full", "bs=1M", "count=32", check=False),
-        Path("/srv/full").unlink,
-    )
+    run("mount", "-t", "tmpfs", "none", "/srv")
+    for mount in DISKS:
+        # The host check ignores tmpfs, so each disk is a loop device.
+        image = f"{Path(mount).name}.ext4"
+        run("mkfs.ext4", "-q", "-m", 0, image, "32M")
+        run("mount", "-o", "loop,X-mount.mkdir", image, mount)
+
+    def full_disk(title: str, mount: str) -> Fault:
+        return Fault(
+            title,
+            Page("platform", r"\] files is", Path(mount).name),
+            lambda: run("dd", "if=/dev/zero", f"of={mount}/full", "bs=1M", "count=32", check=False),
+            Path(mount, "full").unlink,
+        )
+
+    second = full_disk("After `disk`, its page is acknowledged and another disk fills", DISKS[1])
+
+    def acknowledge_and_fill() -> None:
+        # A fault of the monitor can delay the acknowledgement until the quorum is back.
+        wait_until("the acknowledgement", lambda: company.cluster.cli("incident", "ack", "host:files"))
+        second.inject()
+
+    company.faults["disk"] = full_disk("A disk of the file server fills", DISKS[0])
+    company.faults["second-disk"] = replace(second, inject=acknowledge_and_fill, follows="disk")
+    # The drill expects only pages and recoveries in the chat.
+    for receiver in company.config["alerts"]["receivers"]:
+        if receiver["name"] == "platform":
+            receiver["slack_configs"][0]["send_acknowledged"] = False
 
 
 def start_containers(company: Company) -> None:

@@ -1,8 +1,10 @@
-"""Web sites with metrics, a certificate and a status page."""
+"""Web sites with metrics, queues, a certificate and a status page."""
 
+import json
 import os
 import shutil
 import time
+from functools import partial
 from pathlib import Path
 
 from ..company import Company, Fault, Page
@@ -53,10 +55,28 @@ def start(company: Company) -> None:
         "payments": fault("payments", "Payments fail, which only a metric shows", Page("shop", "Payments", "eclined")),
         "deploy": company.in_maintenance("The blog is down for a deployment", "endpoint:blog", blog),
     }
+    start_orders(company)
     if shutil.which("openssl"):
         start_tls(company)
     else:
         log("  left out the certificate: openssl is not installed")
+
+
+def start_orders(company: Company) -> None:
+    """Adds a service with two queues, so that one resource can have two faults."""
+    queues = {"parcels": 0, "refunds": 0}
+    server = Server(lambda _path, _body: (200, json.dumps(queues)))
+    check = {"http": {"assert": [{"json": f"$.{name}", "metric": name} for name in queues]}}
+    limits = {f"value:{name}": {"critical": 100} for name in queues}
+    company.resource("shop", "ENDPOINT", "orders", url=server.url, check=check, thresholds=limits)
+
+    def backlog(title: str, queue: str, follows: str = "") -> Fault:
+        fill = partial(queues.update, {queue: 500})
+        drain = partial(queues.update, {queue: 0})
+        return Fault(title, Page("shop", "orders is", queue), fill, drain, follows=follows)
+
+    company.faults["queue"] = backlog("A queue of the order service backs up", "parcels")
+    company.faults["second-queue"] = backlog("After `queue`, another queue backs up", "refunds", follows="queue")
 
 
 def start_cdn(company: Company) -> None:
