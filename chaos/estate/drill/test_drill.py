@@ -101,6 +101,17 @@ class Pages(unittest.TestCase):
             self.assertEqual(judge(*own("AlertingDown"), *messages, fault="kill-two"), Counter([Count.OWN, *counts]))
         self.assertEqual(judge(*unconfirmed, *confirmed, fault="route"), {Count.FALSE: 1})
 
+    def test_an_unconfirmed_page_is_false_in_the_first_20_seconds(self) -> None:
+        withdrawal = resolved(60, f"{UNCONFIRMED}the alert for shop is withdrawn")
+        for at, count in [(19, Count.FALSE), (21, Count.UNCONFIRMED)]:
+            messages = [firing(at, UNCONFIRMED + DOWN), withdrawal, firing(55, DOWN), RECOVERY]
+            self.assertEqual(judge(*messages, fault="kill-two", seconds=50), {count: 1})
+
+    def test_only_a_chat_that_no_node_reaches_explains_undelivered_alerts(self) -> None:
+        messages = [PAGE, RECOVERY, *own("AlertsUndelivered")]
+        self.assertEqual(judge(*messages, fault="all-routes"), {Count.OWN: 1})
+        self.assertEqual(judge(*messages, fault="two-routes"), {Count.FALSE: 1})
+
 
 def judge_planned(*messages: Message, muted_at: float = 12, node: str = "n2", fault: str = "two-links") -> list[Count]:
     """The node is cut off from 10 s to 70 s."""

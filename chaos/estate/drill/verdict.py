@@ -23,6 +23,8 @@ PAGE_TIMEOUT = 180
 RECOVERY_TIMEOUT = PAGE_TIMEOUT + 60
 # An alert about the monitor waits a minute, of which up to half passes until the monitor trusts the repair.
 MIN_ALERT_SECONDS = 30
+# A node without a quorum pages for outages after this time.
+MIN_UNCONFIRMED_SECONDS = 20
 # `node` and `lag` become CRITICAL after this time, which pages again.
 WORSE_SECONDS = 300
 # These need the history store.
@@ -127,8 +129,9 @@ class Verdict:
                 return one
         if not notice.own_alert and not (notice.unconfirmed_by and outage):
             return outage
+        min_seconds = MIN_ALERT_SECONDS if notice.own_alert else MIN_UNCONFIRMED_SECONDS
         for one in reversed(self.disruptions):
-            is_in_time = one.start + MIN_ALERT_SECONDS <= min(at, one.end) and at <= self.deadline(one.end)
+            is_in_time = one.start + min_seconds <= min(at, one.end) and at <= self.deadline(one.end)
             if is_in_time and (notice.own_alert or "AlertingDown") in (one.fault.alert, *one.fault.optional):
                 return one
         return None

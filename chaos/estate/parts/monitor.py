@@ -202,7 +202,11 @@ FAULTS = {
     "route": MonitorFault(Kind.RECEIVER, partial(cut_chat, 1), needs_regions=True),
     "two-routes": MonitorFault(Kind.RECEIVER, partial(cut_chat, 2), needs_regions=True),
     "all-routes": MonitorFault(
-        Kind.RECEIVER, partial(cut_chat, 3), optional=("ReceiverFailing",), blocks=True, needs_regions=True
+        Kind.RECEIVER,
+        partial(cut_chat, 3),
+        optional=("ReceiverFailing", "AlertsUndelivered"),
+        blocks=True,
+        needs_regions=True,
     ),
     # Nodes treat differences of more than five minutes in another way.
     "ahead": MonitorFault(Kind.CLOCK, partial(shift_clock, "+4m"), "ClockSkew"),
