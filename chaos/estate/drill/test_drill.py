@@ -200,6 +200,13 @@ class OnCall(unittest.TestCase):
             cut = Disruption(FAULTS["two-links"], node, False, cut_at, 70)
             self.assertEqual(counts(self.to("bob") + unconfirmed, [self.outage], cut), [Count.UNCONFIRMED, *misrouted])
 
+    def test_a_failing_phone_is_reported_only_to_its_owner(self) -> None:
+        alert = "ReceiverFailing channel=user:bob (team=support)/ntfy[0] team=support"
+        no_chat = Disruption(FAULTS["all-routes"], "n1", True, 0, 100)
+        for person, misrouted in [("bob", []), ("ann", [Count.MISROUTED])]:
+            messages = self.to("bob") + own(alert, 110, person)
+            self.assertEqual(counts(messages, [self.outage], no_chat), [Count.OWN, *misrouted])
+
 
 class SecondFaults(unittest.TestCase):
     first = firing(20, "orders is CRITICAL: parcels")

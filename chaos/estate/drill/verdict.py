@@ -247,8 +247,9 @@ class Verdict:
             # A node that was cut off before a handover pages by the last schedule that it knows.
             if outage and outage.start >= disruption.start and disruption.has_cut_off(notice):
                 channels.append(outage.previous_channel)
-            # A team is notified of the failures of its own receiver.
-            if notice.message.channel not in channels and f"channel={notice.message.channel}/" not in notice.labels:
+            # A team is notified of the failures of its own receiver, and the person on call of their own phone.
+            channels += re.findall(r"channel=(?:user:)?([\w-]+)[/ ]", notice.labels)
+            if notice.message.channel not in channels:
                 yield finding(Count.MISROUTED, notice)
         deadline = self.deadline(disruption.end, timeout=RECOVERY_TIMEOUT)
         # The next fault can keep the same alert firing.
