@@ -217,16 +217,15 @@ impl Dispatcher {
             let is_worst = |fault: &OpenFault| Some(fault.severity) == faults.worst();
             has_new = faults.open.iter().any(|fault| is_new(fault) && is_worst(fault));
             let mut deliveries = self.groups.values().flat_map(|group| group.outlets.values());
+            let is_still_open = deliveries.any(|delivery| delivery.has_sent(id, 0));
             // Receivers that still have it open get no message that would list its new warnings.
-            if !has_new
-                && faults.open.iter().any(is_new)
-                && deliveries.any(|delivery| delivery.has_sent(id, 0))
-            {
+            if !has_new && is_still_open {
                 for (one, fault) in known.iter_mut().zip(&faults.open) {
                     one.is_lesser = is_new(fault);
                 }
             }
-            earlier.retain(|one| !faults.open.iter().any(|fault| one.is(fault)));
+            // Receivers that have had the recovery believe that these are over, so they are new if they return.
+            earlier.retain(|one| is_still_open && !faults.open.iter().any(|fault| one.is(fault)));
             known.append(&mut earlier);
         }
         if alert.faults.replace(known) != alert.faults && alert.is_firing() {

@@ -135,6 +135,24 @@ fn a_fault_that_returns_at_once_is_not_new() {
 }
 
 #[test]
+fn a_second_fault_that_returns_is_new_only_if_the_recovery_has_been_sent() {
+    for (is_recovery_sent, pages) in [(true, 1), (false, 0)] {
+        let mut harness = harness();
+        let both = [("raid", Critical), ("disk", Critical)];
+        harness.raise_faults(&both, &[]);
+        harness.messages();
+        harness.recover();
+        if is_recovery_sent {
+            assert_eq!(harness.run_for(60).len(), 1);
+        }
+        harness.raise_faults(&both[..1], &[]);
+        assert_eq!(harness.run_for(60).len(), pages);
+        harness.raise_faults(&both, &[]);
+        assert_eq!(harness.messages().0.len(), pages);
+    }
+}
+
+#[test]
 fn a_warning_on_a_critical_resource_takes_the_routes_of_warnings_and_says_how_it_ended() {
     let mut harness = harness();
     harness.raise_faults(&[("raid", Critical)], &[]);
