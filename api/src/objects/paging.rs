@@ -32,6 +32,7 @@ pub(crate) async fn paging_warnings(
     }
     let reader = api.caller().scope().team();
     if kind == kind::SCHEDULES {
+        pager(api)?.wait_for_schedule_history(name).await;
         let own = of_schedule(&settings.dispatch, name, &reader, now);
         return Ok(own.into_iter().chain(twice).collect());
     }

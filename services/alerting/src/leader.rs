@@ -170,7 +170,7 @@ impl LeaderState {
         tasks.spawn(archive::delete_expired(Arc::clone(self)).in_current_span());
         tasks.spawn(crate::incidents::eviction::run(Arc::clone(self)).in_current_span());
         tasks.spawn(on_call::delete_old(Arc::clone(self)).in_current_span());
-        tasks.spawn(crate::schedule_history::save(both()).in_current_span());
+        tasks.spawn(crate::schedule_history::run(Arc::clone(self)).in_current_span());
         tasks.spawn(rules::publish(both()).in_current_span());
         let dependencies = Arc::default();
         let watch = external_store::watch(

@@ -1,6 +1,6 @@
 //! Stores the past of each schedule, from which every node knows who finishes a shift after an edit.
 //!
-//! Invariant: no node waits for the leader. A history has the rotation before the edit, so all compute the same shifts
+//! Invariant: no page waits for the leader. A history has the rotation before the edit, so all compute the same shifts
 //! from the old record as from the new one.
 
 use std::{collections::BTreeMap, sync::Arc};
@@ -9,8 +9,9 @@ use alerts::{Changes, ScheduleHistory};
 use model::WallTime;
 use raft::Shards;
 use store::{Collection, Limits, Prefix};
+use tokio::time::timeout;
 
-use crate::{Settings, leader_state::LeaderState};
+use crate::{Pager, Settings, leader_state::LeaderState, query::BARRIER_TIMEOUT};
 
 /// One record for each schedule.
 pub(crate) static HISTORIES: Collection<ScheduleHistory> =
@@ -36,8 +37,33 @@ impl Settings {
     }
 }
 
+impl Pager {
+    /// Waits briefly until the leader has stored the history of a new schedule. An edit before that would find no
+    /// earlier rotation, and end the current shift.
+    pub async fn wait_for_schedule_history(&self, name: &str) {
+        let shards = &self.0.shards;
+        if self.settings().histories.as_ref().is_some_and(|all| all.contains_key(name)) {
+            let mut applied = shards.meta_applied();
+            let is_stored = async {
+                while !HISTORIES.contains(shards, name) && applied.changed().await.is_ok() {}
+            };
+            let _ = timeout(BARRIER_TIMEOUT, is_stored).await;
+        }
+    }
+}
+
+/// Follows the settings itself, because the leader restarts its tasks only at its next pass.
+pub(crate) async fn run(leader: Arc<LeaderState>) {
+    let mut settings = leader.shared.settings.subscribe();
+    settings.mark_changed();
+    while settings.changed().await.is_ok() {
+        let current = Arc::clone(&settings.borrow_and_update());
+        save(&leader, &current).await;
+    }
+}
+
 /// Stores the histories of new settings, and deletes those of removed schedules.
-pub(crate) async fn save((leader, settings): (Arc<LeaderState>, Arc<Settings>)) {
+async fn save(leader: &LeaderState, settings: &Settings) {
     let Some(histories) = &settings.histories else { return };
     let mut previous = stored(&leader.shared.shards);
     let mut live = Vec::new();

@@ -25,3 +25,21 @@ async fn a_rotation_with_a_user_who_cannot_be_paged_causes_a_warning() -> Result
     assert!(text_of(&saved["warnings"][0]).starts_with("user:bob cannot be paged"), "{saved}");
     Ok(())
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_rotation_that_is_edited_right_after_its_creation_finishes_its_shift() -> Result<()> {
+    let node = Node::start(&config("")).await?;
+    let team = Team::new(&node, "shop")?;
+    for name in ["ann", "bob"] {
+        let receiver = json!({"webhook_configs": [{"url": team.mock.url}]});
+        team.caller.put(&format!("/api/v1/receivers/{name}"), &receiver).await?;
+    }
+    for path in ["/api/v1/schedules/day", "/api/v1/schedules/night", "/api/v1/schedules/weekend"] {
+        let schedule = |member: &str| json!({"starts": "2020-01-06 09:00", "rotation": [member]});
+        team.caller.put(path, &schedule("ann")).await?;
+        let edited = team.caller.put(path, &schedule("bob")).await?;
+        let is_deferred = |warning| text_of(warning).contains("starts with the next shift");
+        assert!(items(&edited["warnings"]).iter().any(is_deferred), "{edited}");
+    }
+    Ok(())
+}
