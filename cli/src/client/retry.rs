@@ -64,7 +64,7 @@ impl Client {
                 }
                 return result;
             }
-            if *method != Method::GET {
+            if *method != Method::GET && !error.changed_nothing {
                 note("the node cannot confirm yet that the change was applied; retrying");
             }
             was_unknown |= returned_key.is_some() && !error.changed_nothing;
