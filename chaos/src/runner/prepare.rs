@@ -105,6 +105,10 @@ fn nodes(
     };
     for (n, node) in cluster.nodes.iter_mut().enumerate() {
         node.keep_quiet();
+        // A target cannot tell the checks of a node without a quorum from slots, which invariant P counts.
+        if scenario.invariants.contains('P') {
+            node.launcher().set("BELLWETHER_ALERTS__WITHOUT_QUORUM", "false");
+        }
         if let Some(network) = network {
             network.confine(n, node.launcher());
         }
