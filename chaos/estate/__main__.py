@@ -42,7 +42,7 @@ def parse_arguments() -> argparse.Namespace:
     commands.add_parser("demo", parents=[estate])
     drill.add_arguments(commands.add_parser("drill", parents=[estate]))
     upgrading = commands.add_parser("upgrade")
-    upgrading.add_argument("old", type=Path, help="the absolute path of bellwether 0.3.0, beside its bellwether-agent")
+    upgrading.add_argument("old", type=Path, help="the absolute path of bellwether 0.4.0, beside its bellwether-agent")
     upgrading.add_argument(
         "--parts", nargs="*", choices=upgrade.PARTS, default=list(upgrade.PARTS), help="default: all"
     )

@@ -1,4 +1,4 @@
-"""Follows docs/operate/upgrade.md from 0.3.0 under load and during outages, and then restores backups."""
+"""Follows docs/operate/upgrade.md from 0.4.0 under load and during outages, and then restores backups."""
 
 import json
 import os
@@ -17,7 +17,7 @@ from ..parts import kubernetes, pulsar
 from ..system import ISOLATED, EstateError, Server, log, wait_until
 from . import mixed, records, restore, state
 from .agents import ADDRESSES, Agent
-from .views import Snapshot, verdict
+from .views import RESOURCES, Snapshot, verdict
 from .writes import SCRAPE_SECONDS, Exporter, Writer
 
 PARTS = {"kubernetes": kubernetes.start, "pulsar": pulsar.start}
@@ -29,10 +29,12 @@ LATE_SECONDS = 60
 ARCHIVE_SECONDS = 17 * 60
 # These last from before the upgrade until after the last restore.
 LONG = ["acknowledged", "ignored", "payments", "silenced", "planned"]
+# Those of them that no silence or window mutes.
+PAGED = ["acknowledged", "ignored", "payments"]
 # Named after the number of upgraded nodes, and the version that leads `meta` and so sends the notifications.
 PHASES = ["1-new", "0-old", "1-old", "2-new", "2-old", "3-new"]
 # The keys of each view whose change CHANGELOG.md announces.
-CHANGES = {"alerts": "summary"}
+CHANGES: dict[str, str] = {}
 
 
 class Upgrade:
@@ -58,7 +60,7 @@ class Upgrade:
         self.company.resource(team, "ENDPOINT", name, url=f"{self.server.url}/{name}", **keys)
 
     def configure(self) -> None:
-        """Declares the faults, with only the settings that 0.3.0 has."""
+        """Declares the faults, with only the settings that 0.4.0 has."""
         config = self.company.config
         for name in set(LONG) - {"payments"}:
             self.endpoint(name)
@@ -83,9 +85,9 @@ class Upgrade:
         webhook = {"url": self.server.url}
         config["actions"] = [{"name": "diagnose", "selector": "load=yes", "mode": "auto", "webhook": webhook}]
         config["status_pages"] = [{"name": "shop", "components": [{"name": "Shop", "resources": ["endpoint:load-0"]}]}]
-        # In 0.3.0, a file with `peers` cannot declare resources.
-        applied = {key: config.pop(key) for key in ["defaults", "resources", "sources"]}
-        Path("resources.yaml").write_text(json.dumps(applied, indent=2))
+        # The outages that span a restart are declared through the API, and the other resources in the files.
+        self.from_api = [one for one in config["resources"] if one["name"].startswith("since-")]
+        config["resources"] = [one for one in config["resources"] if one not in self.from_api]
 
     def start(self) -> None:
         cluster = self.cluster
@@ -93,7 +95,6 @@ class Upgrade:
         # No node is cut off here, and some requests must not be sent twice.
         cluster.timeout = 60
         cluster.start(self.company.config)
-        shutil.copy("bellwether.yaml", "n1/old.yaml")
         # The health of this machine must not open an incident.
         hosts = [f"host:{name}" for name in [*ADDRESSES, "retired", "ports"]]
         window = {"resource_ids": hosts, "starts_at": state.in_hours(0), "ends_at": state.in_hours(2)}
@@ -101,16 +102,18 @@ class Upgrade:
         self.agents = [Agent(cluster, name, self.old.parent) for name in ADDRESSES]
         for agent in self.agents:
             agent.wait_until_caught_up()
-        cluster.cli("config", "apply", "resources.yaml")
+        for resource in self.from_api:
+            cluster.request(f"{RESOURCES}/endpoint:{resource['name']}", resource, "PUT")
         for step in self.company.after_start:
             step()
         self.long = [self.drill.inject(LONG[0])]
         self.drill.wait_for_messages(self.long)
-        cluster.cli("incidents", "ack", 1, "--for", "2h", "--comment", "investigating")
+        cluster.cli("incident", "ack", 1, "--for", "2h", "--comment", "investigating")
         state.create_old(self.company, self.server, self.old.parent)
+        shutil.copy("bellwether.yaml", "n1/old.yaml")
         self.long += [self.drill.inject(name) for name in LONG[1:]]
         self.drill.wait_for_messages(self.long)
-        self.snapshot = Snapshot(cluster, state.OF_0_3)
+        self.snapshot = Snapshot(cluster, state.OF_OLD)
         cluster.cli("backup", "create", "old-backups")
 
     def restart(self, name: str, binary: Path) -> None:
@@ -163,8 +166,8 @@ class Upgrade:
         self.drill.wait_for_messages(outages)
 
     def upgrade_nodes(self) -> None:
-        related = [self.drill.inject("cause")]
-        self.broken.add("dependent")
+        related = [self.drill.inject("cause"), self.drill.inject("dependent")]
+        self.drill.wait_for_messages(related)
         self.restart("n1", self.new)
         self.phase("1-new")
         self.verdicts.append(mixed.report_early_features(self.cluster, self.new))
@@ -176,17 +179,15 @@ class Upgrade:
         self.phase("2-new")
         self.verdicts.append(mixed.report_clients(self.cluster, self.old, self.new))
         self.phase("2-old")
-        # Version 0.3.0 does not page the dependent's team, so that page is due only now.
-        related.append(self.drill.inject("dependent"))
         self.restart("n3", self.new)
         self.cluster.binary = self.new
         self.phase("3-new")
-        self.drill.wait_for_messages(related)
         self.repair(self.open + related)
 
     def upgrade_agents(self) -> None:
         """Upgrades one agent while it is connected, and the other while its results are only in its spool."""
         connected, isolated = self.agents
+        self.verdicts.append(mixed.report_old_agent(self.cluster, connected.name, self.server.url))
         connected.restart(self.new.parent)
         connected.wait_until_caught_up()
         page = Page("network", isolated.name, "")
@@ -205,9 +206,9 @@ class Upgrade:
         start = time.time()
         self.upgrade_nodes()
         self.upgrade_agents()
-        self.verdicts += [writer.report(), self.exporter.report(start, self.old), self.load.report()]
+        self.verdicts += [writer.report(), self.exporter.report(start), self.load.report()]
         self.verdicts.append(self.snapshot.report("upgrade", CHANGES))
-        self.cluster.cli("incident", "get", 1, token=self.company.tokens["reader"])
+        restore.use(self.company, self.snapshot)
         self.cluster.cli("config", "status")
         print(self.cluster.cli("event", "verify", *(f"{name}/events.jsonl" for name in PORTS)).strip())
         if self.company.topic:
@@ -218,18 +219,22 @@ class Upgrade:
         state.create_new(self.company, self.server)
         first_repair = min(outage.repaired for outage in self.drill.outages)
         time.sleep(max(0, first_repair + ARCHIVE_SECONDS - time.time()))
-        snapshot = Snapshot(cluster, state.OF_0_3 | state.OF_0_4)
+        snapshot = Snapshot(cluster, state.OF_OLD | state.OF_NEW)
         cluster.cli("backup", "create", "backups")
         self.verdicts.append(records.report_files())
         self.reject_downgrade()
-        restore.restore(cluster, "backups", self.new)
+        self.restore("backups", self.new)
         cluster.cli("backup", "create", "restored-backups", "--no-samples", node="n3")
         self.verdicts.append(records.report("backups", "restored-backups"))
         self.verdicts.append(snapshot.report("restore", restore.CHANGES))
-        restore.use(cluster, snapshot)
-        restore.wait_for_samples(cluster, ["own", "tills"], time.time())
-        cluster.cli("receiver", "test", "own")
-        state.sign_in(self.company)
+        restore.use(self.company, snapshot)
+
+    def restore(self, backups: str, binary: Path) -> None:
+        """The new version must page once more for each outage that continues, and the old one must not."""
+        if binary == self.new:
+            self.long = [self.drill.inject(one.name) if one.name in PAGED else one for one in self.long]
+        restore.restore(self.cluster, backups, binary)
+        self.drill.wait_for_messages(self.long)
 
     def reject_downgrade(self) -> None:
         for node in self.cluster.nodes.values():
@@ -237,17 +242,17 @@ class Upgrade:
         self.cluster.binaries["n1"] = self.old
         start = partial(system.run, *self.cluster.command("n1"), "run", "--config", "n1/old.yaml", timeout=20)
         error = mixed.output(start)
-        self.verdicts.append(verdict("0.3.0 rejects upgraded data", [] if "has format 4" in error else [error]))
+        self.verdicts.append(verdict("0.4.0 rejects upgraded data", [] if "has format 4" in error else [error]))
 
     def restore_old(self) -> None:
-        """Goes back to 0.3.0 with its backup, and then restores that with the new version."""
+        """Goes back to 0.4.0 with its backup, and then restores that with the new version."""
         self.cluster.write(self.company.config)
-        for step, binary in {"downgrade": self.old, "restore of a backup of 0.3.0": self.new}.items():
+        for step, binary in {"downgrade": self.old, "restore of a backup of 0.4.0": self.new}.items():
             for agent in self.agents:
                 agent.restart(binary.parent)
-            restore.restore(self.cluster, "old-backups", binary)
+            self.restore("old-backups", binary)
             self.verdicts.append(self.snapshot.report(step, CHANGES | restore.CHANGES))
-            restore.use(self.cluster, self.snapshot)
+            restore.use(self.company, self.snapshot)
 
 
 def run(company: Company, old: Path, parts: list[str]) -> bool:

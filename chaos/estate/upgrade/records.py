@@ -15,6 +15,7 @@ ABSENT = {
     "local to a node or its log": "Entry Vote Purged Committed Applied Keyframe Journal Gap",
     "stored only for moments": "Staged note/ Request",
     "that need a source": "Source RemovedDiscovered checkpoint/ custom/ change-cursor/ request-day/",
+    "that need a node without `auth`": "auth-switch address-exception/ quick-start/",
     "not created by this test": "Leaderless external-history",
 }
 # A running cluster rewrites the values of these, so only their keys are compared.

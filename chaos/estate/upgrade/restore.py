@@ -7,7 +7,9 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 from ..cluster import PORTS, Cluster
+from ..company import Company
 from ..system import log, run, wait_until
+from .state import sign_in
 from .views import Snapshot, get, query
 
 # A restore starts a new incarnation, which gives the events new ids.
@@ -36,7 +38,7 @@ def restore(cluster: Cluster, backups: str, binary: Path) -> None:
     wait_until("the samples to be copied", have_samples)
     print(f"Restored three nodes in {time.time() - start:.0f} s")
     agents = ['node_load1{instance=~".*berlin"}', 'node_load1{instance=~".*paris"}']
-    wait_for_samples(cluster, ["pushed_bytes", "payments_failing", *agents], start)
+    wait_for_samples(cluster, ["pushed_bytes", "payments_failing", "own", "tills", *agents], start)
 
 
 def wait_for_samples(cluster: Cluster, metrics: list[str], since: float) -> None:
@@ -47,7 +49,11 @@ def wait_for_samples(cluster: Cluster, metrics: list[str], since: float) -> None
         wait_until(f"new samples of {metric}", partial(has_samples, metric), 90)
 
 
-def use(cluster: Cluster, snapshot: Snapshot) -> None:
-    """Fails unless the restored keys work, which no route shows."""
+def use(company: Company, snapshot: Snapshot) -> None:
+    """Fails unless the stored keys and passwords work, which no route shows."""
+    cluster = company.cluster
     cluster.request(urlsplit(snapshot.before["ping URL"]["ping_url"]).path)
-    cluster.cli("notify", "test", "added")
+    for receiver in ["added", "own"]:
+        cluster.cli("receiver", "test", receiver)
+    cluster.cli("incident", "get", 1, token=company.tokens["reader"])
+    sign_in(company)

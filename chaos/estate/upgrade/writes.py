@@ -3,11 +3,8 @@
 import itertools
 import threading
 import time
-from pathlib import Path
-from typing import Any
 
 from ..cluster import PORTS, Cluster
-from ..regions import ADDRESS
 from ..system import EstateError, Server, log, repeat
 from .views import RESOURCES, get, query, verdict
 
@@ -68,31 +65,20 @@ def samples(cluster: Cluster, node: str, metric: str) -> dict[float, str]:
 
 
 class Exporter(Server):
-    """A scrape target that records which version has scraped it."""
+    """A scrape target, of which every node must have a sample for each interval."""
 
     def __init__(self, cluster: Cluster, broken: set[str]) -> None:
         self.cluster = cluster
-        self.scrapers: dict[float, Path] = {}
         super().__init__(lambda _path, _body: (200, f"payments_failing {int('payments' in broken)}\n"))
 
-    def verify_request(self, _: object, client_address: Any) -> bool:
-        node = next(name for name, address in ADDRESS.items() if address == client_address[0])
-        self.scrapers[time.time()] = self.cluster.binaries.get(node, self.cluster.binary)
-        return True
-
-    def report(self, since: float, old: Path) -> bool:
-        """Version 0.3.0 skips a scrape that is due while it is being elected, so those are counted separately."""
+    def report(self, since: float) -> bool:
         problems = []
-        skipped = set()
         for node in PORTS:
             times = [since, *sorted(at for at in samples(self.cluster, node, "payments_failing") if at > since)]
             for earlier, later in itertools.pairwise(times):
                 missed = round((later - earlier) / SCRAPE_SECONDS) - 1
-                scraper = self.scrapers[min(at for at in list(self.scrapers) if at >= later)]
-                if missed == 1 and scraper == old:
-                    skipped.add(earlier)
-                elif missed > 0:
+                if missed > 0:
                     problems.append(f"{node}: {missed} missed after {time.ctime(earlier)}")
             if times[-1] < time.time() - 2 * SCRAPE_SECONDS:
                 problems.append(f"{node}: no recent sample")
-        return verdict(f"{len(times) - 1} scrapes, and {len(skipped)} skipped by 0.3.0", problems)
+        return verdict(f"{len(times) - 1} scrapes", problems)
