@@ -211,6 +211,17 @@ fn check_plan(
     Ok(outcomes.iter().filter_map(|one| one.as_ref().err()).map(would_be_rejected).collect())
 }
 
+/// Warns of the `defaults` that only the files have. Applied resources do not follow them, because an applied document
+/// must mean the same whatever the files become.
+fn unused_defaults(files: &Value, applied: &Value) -> Option<String> {
+    let keys = files["defaults"].as_object()?.keys().map(String::as_str);
+    let unused =
+        keys.filter(|key| applied["defaults"][key].is_null()).collect::<Vec<_>>().join(", ");
+    (!unused.is_empty()).then(|| {
+        format!("applied resources do not get the `defaults` of the nodes' files ({unused}); copy those that you need")
+    })
+}
+
 fn would_be_rejected(error: &Error) -> String {
     format!("the real change would be rejected: {error}")
 }
@@ -273,10 +284,12 @@ impl Configuration {
             Ok::<_, Error>((this.plan((number, &present), next, specs)?, present))
         });
         let (rollout, present) = plan.await??;
+        let unused_defaults = unused_defaults(&self.files().settings.document, &settings);
         let trial = Trial { applied: Some(settings), ..Trial::default() };
         let mut change =
             self.check_change(&present, (rollout, trial), Some(written), survey, options).await?;
         change.view.warnings.extend(missing_flag);
+        change.view.warnings.extend(unused_defaults.filter(|_| change.view.added.count() > 0));
         Ok(change)
     }
 

@@ -219,3 +219,26 @@ async fn diff_covers_hidden_changes_and_ignores_the_layout() -> Result<()> {
     diff(&[&job("1m")?], 0)?;
     diff(&[&job("61s")?], 4)
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn apply_names_the_defaults_of_the_files_that_new_resources_do_not_get() -> Result<()> {
+    let node = Node::start(&Config::new().timing("1s", "500ms")).await?;
+    let directory = tempfile::tempdir()?;
+    let apply = |name: &str, defaults: Value| {
+        let job = json!({"type": "SERVICE", "name": name, "check": {"push": {"ttl": "1h"}}});
+        let path = directory.path().join("applied.json");
+        std::fs::write(&path, json!({"defaults": defaults, "resources": [job]}).to_string())?;
+        config_ok(&node, &["apply", &path.to_string_lossy(), "--allow-removals"])
+    };
+    let printed = apply("first", json!({"interval": "1m"}))?;
+    ensure!(
+        printed.contains(
+            "do not get the `defaults` of the nodes' files (failures, successes, timeout)"
+        ),
+        "{printed}"
+    );
+    let printed =
+        apply("second", json!({"interval": "1m", "timeout": "5s", "failures": 2, "successes": 1}))?;
+    ensure!(!printed.contains("`defaults`"), "{printed}");
+    Ok(())
+}
