@@ -18,7 +18,8 @@ use crate::{
     version::{APPLIED, AppliedLayer, Author, Part, Version},
 };
 
-const KEYS_STAY: &str = "inline keys keep their present values, because no version stores them";
+const KEYS_STAY: &str = "that version has other credentials, or other URLs that count as credentials, such as a \
+    webhook's. They were not restored; to restore them, apply or reload the earlier file";
 const DELETES_ADOPTED: &str = "since that version, the configuration has adopted things from the API while a node ran \
     version 0.4.0, and a rollback deletes them instead of returning them to the API";
 /// Maximum number of names in a warning.
