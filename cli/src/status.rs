@@ -22,6 +22,8 @@ use crate::{
 
 const PATH: [&str; 4] = ["api", "v1", "dashboard", "situation"];
 const STALE_AFTER: Millis = Millis::from_secs(15);
+/// Maximum number of incidents that a row names.
+const MAX_INCIDENTS: usize = 3;
 
 /// The displayed part of the API's `Situation`.
 #[derive(Deserialize)]
@@ -168,7 +170,7 @@ impl Situation {
                 &cause.health_status,
                 &cause.title(name.unwrap_or_else(|| display(&self.names, &cause.subject))),
                 &age_of(&cause.since, at),
-                &or_dash(cause.incidents.first()),
+                &cause.incident_numbers(),
                 &cause.response(),
                 &cause.reason,
             ]);
@@ -194,6 +196,13 @@ impl Cause {
         }
     }
 
+    /// Outages with the same reason share a row, and each may need an acknowledgement of its own.
+    fn incident_numbers(&self) -> String {
+        let shown: Vec<_> = self.incidents.iter().take(MAX_INCIDENTS).map(u64::to_string).collect();
+        let more = if self.incidents.len() > MAX_INCIDENTS { ",…" } else { "" };
+        or_dash((!shown.is_empty()).then(|| shown.join(",") + more))
+    }
+
     fn response(&self) -> String {
         let sent = self.notification();
         match self.muted.as_ref().filter(|muted| muted.kind != "acknowledgement") {
@@ -216,6 +225,17 @@ impl Cause {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_row_names_the_first_few_of_its_incidents() {
+        for (incidents, shown) in [(0, "-"), (1, "1"), (3, "1,2,3"), (4, "1,2,3,…")] {
+            let cause = serde_json::json!({
+                "health_status": "CRITICAL", "subject": "a", "resources": 4, "followers": 0, "reason": "",
+                "since": "", "notified": [], "incidents": (1..=incidents).collect::<Vec<u64>>(),
+            });
+            assert_eq!(decode::<Cause>(&cause).unwrap().incident_numbers(), shown);
+        }
+    }
 
     #[test]
     fn nodes_are_neither_up_nor_down_until_the_survey_ends() {
