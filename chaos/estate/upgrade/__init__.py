@@ -34,7 +34,7 @@ PAGED = ["acknowledged", "ignored", "payments"]
 # Named after the number of upgraded nodes, and the version that leads `meta` and so sends the notifications.
 PHASES = ["1-new", "0-old", "1-old", "2-new", "2-old", "3-new"]
 # The keys of each view whose change CHANGELOG.md announces.
-CHANGES: dict[str, str] = {}
+CHANGES = {"incidents": "not_notified", "windows": "version"}
 
 
 class Upgrade:
@@ -85,8 +85,8 @@ class Upgrade:
         webhook = {"url": self.server.url}
         config["actions"] = [{"name": "diagnose", "selector": "load=yes", "mode": "auto", "webhook": webhook}]
         config["status_pages"] = [{"name": "shop", "components": [{"name": "Shop", "resources": ["endpoint:load-0"]}]}]
-        # The outages that span a restart are declared through the API, and the other resources in the files.
-        self.from_api = [one for one in config["resources"] if one["name"].startswith("since-")]
+        # These are declared through the API once the agents run, and the other resources in the files.
+        self.from_api = [one for one in config["resources"] if "probe_agent" in one or one["name"].startswith("since-")]
         config["resources"] = [one for one in config["resources"] if one not in self.from_api]
 
     def start(self) -> None:
@@ -181,6 +181,9 @@ class Upgrade:
         self.phase("2-old")
         self.restart("n3", self.new)
         self.cluster.binary = self.new
+        # As the changelog advises. The window would now cover the agents too, and mute the checks that they run.
+        edit = partial(self.cluster.cli, "maintenance", "edit", "hosts", "--set", "machine=false")
+        wait_until("the window to be limited to its hosts", lambda: edit() is not None)
         self.phase("3-new")
         self.repair(self.open + related)
 

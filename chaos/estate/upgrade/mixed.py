@@ -141,14 +141,14 @@ def report_early_features(cluster: Cluster, new: Path) -> bool:
 
 
 def report_old_agent(cluster: Cluster, agent: str, url: str) -> bool:
-    """An agent of 0.4.0 would ignore `assert`, so the check must be UNKNOWN with the advice to upgrade."""
+    """An agent of 0.4.0 would ignore `assert`, so the check must be UNKNOWN, and say why."""
     path = f"{RESOURCES}/service:assert"
     service = {"type": "SERVICE", "name": "assert", "labels": {"team": "own"}, "probe_agent": agent}
     cluster.request(path, service | {"check": {"http": {"url": url} | ASSERTION}}, "PUT")
 
     def is_explained() -> bool:
         resource = get(cluster, "n1", path)
-        if resource["health_status"] != "UNKNOWN" or "upgrade" not in str(resource.get("reason")):
+        if resource["health_status"] != "UNKNOWN" or "version does not know" not in str(resource.get("reason")):
             raise EstateError(f"it is {resource['health_status']}: {resource.get('reason')}")
         return True
 

@@ -38,7 +38,7 @@ OF_OLD = {
     "stopped actions": View("/api/v1/actions", '"by"'),
     "accepted ports": View(f"{RESOURCES}/host:ports/ports", "accepted"),
     "uptime of a removed resource": View("/api/v1/uptime/job:removed/timeline", "HEALTHY"),
-    "objects": View("/api/v1/config/export", "own"),
+    "objects": View("/api/v1/config/export", "own", "yaml", grows=True),
     "secrets": View("/api/v1/secrets", "own"),
     "overrides": View("/api/v1/schedules/duty/overrides", "own"),
     "users": View("/api/v1/users", "active"),
@@ -158,7 +158,12 @@ def create_objects(cluster: Cluster, server: Server) -> None:
         },
         "profiles": {"adjusts": "node", "limits": {"cpu_percent": 50}},
         # One that ends within a week would raise `BellwetherExpiring`.
-        "exceptions": {"rule": "host-security-updates", "owner": "ann", "reason": "later", "expires": in_hours(30 * 24)},
+        "exceptions": {
+            "rule": "host-security-updates",
+            "owner": "ann",
+            "reason": "later",
+            "expires": in_hours(30 * 24),
+        },
         "status-pages": {"selector": "load=yes"},
     }
     for kind, body in objects.items():
@@ -228,7 +233,7 @@ def create_team(company: Company, server: Server) -> None:
     cluster = company.cluster
     # A name has a stored generation only once a team of that name has been deleted.
     cluster.cli("team", "create", "crew")
-    cluster.cli("team", "delete", "crew", "--yes")
+    cluster.cli("team", "delete", "crew")
     cluster.cli("team", "create", "crew")
     link = cluster.cli("team", "invite", "crew", "bob", "--manager").strip()
     cluster.request("/auth/set-password", {"key": re.split("[#=]", link)[-1], "password": company.password})
