@@ -7,7 +7,10 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use model::{Revision, WallTime};
 use raft::Shards;
-use tokio::{task::block_in_place, time::sleep};
+use tokio::{
+    task::{block_in_place, spawn_blocking},
+    time::{sleep, timeout},
+};
 use tracing::debug;
 
 use crate::{
@@ -17,11 +20,14 @@ use crate::{
     people::{USERS, knows_people, read_accounts},
     schedule_history::{self, HISTORIES, Histories},
     stored_rules::StoredRules,
+    unwind_on_panic,
     user_change::UserChange,
 };
 
-/// Minimum time between two refreshes. Most entries of `meta` are samples.
+/// Minimum time between two refreshes in the background. Most entries of `meta` are samples.
 const REFRESH_INTERVAL: Duration = Duration::from_millis(250);
+/// Maximum time for which pages wait while a large configuration is decoded.
+const MAX_WAIT: Duration = Duration::from_secs(1);
 
 /// Returns the settings of the configuration in the local replica: the same `Arc` until they change. It may block.
 pub type SettingsSource = Box<dyn Fn() -> Arc<Settings> + Send + Sync>;
@@ -130,6 +136,14 @@ impl Shared {
             "alerting settings changed"
         );
         self.settings.send_replace(Arc::new(settings));
+    }
+
+    /// Like [`Self::refresh`], but continues in the background after [`MAX_WAIT`].
+    pub(crate) async fn refresh_briefly(self: &Arc<Self>) {
+        let shared = Arc::clone(self);
+        if let Ok(joined) = timeout(MAX_WAIT, spawn_blocking(move || shared.refresh())).await {
+            unwind_on_panic(joined);
+        }
     }
 }
 

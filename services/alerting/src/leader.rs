@@ -213,6 +213,7 @@ impl LeaderState {
         let mut was_quick = false;
         let mut extra_checks = ExtraChecks::default();
         let mut selectors = selectors::Watcher::default();
+        let mut refreshed = None;
         while !newer.has_changed().ok()? {
             tokio::select! {
                 () = ended.cancelled() => return None,
@@ -222,6 +223,11 @@ impl LeaderState {
                 Ok(()) = applied.changed() => if version == Some(current_version()) { continue },
             }
             // A change during the wait may already be acknowledged, so its former receivers must get no new alert.
+            // The first pass does not look for one, or a stream of changes could hold back all pages.
+            let revision = *applied.borrow();
+            if version.is_some() && refreshed.replace(revision) != Some(revision) {
+                self.shared.refresh_briefly().await;
+            }
             if newer.has_changed().ok()? {
                 break;
             }

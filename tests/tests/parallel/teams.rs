@@ -9,6 +9,7 @@ mod members;
 mod named;
 mod observer;
 mod on_call;
+mod overrides;
 mod protocols;
 mod queries;
 mod references;
