@@ -183,6 +183,11 @@ impl DeliveryState {
         (is_in_flight || self.told.contains(&id)) && self.last_sequence() >= sequence
     }
 
+    /// True if an alert has been sent to it, also if no response has confirmed that.
+    pub(super) fn may_have(&self, id: Fingerprint) -> bool {
+        self.has_sent(id, 0) || self.is_unsure && self.pending.contains(&id)
+    }
+
     /// Treats what was sent about one alert as sent about another, as that was at `sequence`. Returns true if it knew
     /// the former.
     pub(super) fn replace(&mut self, former: Fingerprint, id: Fingerprint, sequence: u64) -> bool {

@@ -69,14 +69,18 @@ impl KnownFault {
 
     /// Returns true if the fault has become worse than it has lately been.
     fn update_severity(&mut self, severity: Severity, now: Now) -> bool {
-        if self.improved_at.is_some_and(|at| now.time.since(at) >= IMPROVEMENT_HOLD) {
-            self.severity = Severity::Warning;
-        }
+        self.severity = self.recent_severity(now);
         let is_worse = severity > self.severity;
         self.severity = self.severity.max(severity);
         self.has_been_critical |= severity == Severity::Critical;
         self.improved_at = (severity < self.severity).then(|| self.improved_at.unwrap_or(now.time));
         is_worse
+    }
+
+    /// An alert is raised only when its resource changes, so an improvement may have lasted without being recorded.
+    fn recent_severity(&self, now: Now) -> Severity {
+        let has_lasted = self.improved_at.is_some_and(|at| now.time.since(at) >= IMPROVEMENT_HOLD);
+        if has_lasted { Severity::Warning } else { self.severity }
     }
 
     fn is_critical_now(&self) -> bool {
@@ -211,7 +215,8 @@ impl Dispatcher {
             // The alert for less severe faults has ended too, so what it reported must be sent again.
             earlier.retain(|one| one.is_remembered(now) && !one.is_lesser);
             let is_new = |fault: &OpenFault| {
-                let is_known = |one: &KnownFault| one.is(fault) && one.severity >= fault.severity;
+                let is_known =
+                    |one: &KnownFault| one.is(fault) && one.recent_severity(now) >= fault.severity;
                 fault.is_news && !earlier.iter().any(is_known)
             };
             let is_worst = |fault: &OpenFault| Some(fault.severity) == faults.worst();

@@ -129,9 +129,7 @@ impl Dispatcher {
 
     /// Resolves an alert, with annotations that describe how it ended.
     pub fn resolve(&mut self, id: Fingerprint, annotations: Labels, is_removed: bool, now: Now) {
-        if let Some(lesser) = self.lesser_of(id) {
-            self.resolve(lesser, annotations.clone(), is_removed, now);
-        }
+        self.resolve_lesser_with(id, &annotations, is_removed, now);
         if let Some(alert) = self.alerts.get_mut(&id) {
             (alert.annotations, alert.is_removed) = (annotations, is_removed);
         }

@@ -10,7 +10,7 @@ use crate::{
     },
     run::History,
     world::{
-        Edit, Id, Inbox, Inhibition, Layer, Name, Paging,
+        Edit, Id, Inbox, Inhibition, Layer, Loss, Name, Paging,
         Part::{DataMount, PodMount, Raid, Response, VarMount},
         Routes,
         Severity::{Critical, Warning},
@@ -24,7 +24,10 @@ fn db(event: Event) -> Operation {
 
 /// Checks a history in which everything goes to the pager, and returns the number of keys that it rings for.
 fn pages(is_upgraded: bool, steps: &[Operation]) -> usize {
-    let routes = Routes { paging: Paging::Everything, ..Routes::default() };
+    pages_with(Routes { paging: Paging::Everything, ..Routes::default() }, is_upgraded, steps)
+}
+
+fn pages_with(routes: Routes, is_upgraded: bool, steps: &[Operation]) -> usize {
     let operations = [steps, &[Wait(110)]].concat();
     let (transcript, _) = check("the example", History { routes, is_upgraded, operations });
     let keys: BTreeSet<_> = transcript
@@ -261,4 +264,88 @@ fn a_team_is_paged_for_its_outage_whose_cause_has_moved_to_another_team() {
         Wait(110),
     ];
     assert!(story(web, &steps).contains(&"page"));
+}
+
+#[test]
+fn a_warning_on_a_critical_resource_notifies_its_chat_again_when_it_becomes_critical() {
+    let routes = Routes { paging: Paging::Nothing, ..Routes::default() };
+    // The order of the two groups depends on a digest of their start.
+    for wait in (60..=200).step_by(20) {
+        let operations = vec![
+            db(Fault(VarMount, Critical)),
+            Wait(wait),
+            db(Fault(Raid, Warning)),
+            Wait(40),
+            db(Fault(Raid, Critical)),
+            Wait(110),
+        ];
+        let (transcript, _) =
+            check("the example", History { routes, is_upgraded: true, operations });
+        let firing = transcript.messages().filter(|(_, one)| one.is_open);
+        assert_eq!(firing.count(), 3, "{transcript}");
+    }
+}
+
+#[test]
+fn the_end_of_a_lesser_fault_does_not_call_a_resource_healthy_that_has_failed_again() {
+    let operations = vec![
+        db(Fault(VarMount, Critical)),
+        Wait(60),
+        db(Fault(DataMount, Warning)),
+        Wait(40),
+        db(Recovery(VarMount)),
+        db(Recovery(DataMount)),
+        Wait(60),
+        db(Fault(Raid, Critical)),
+        Wait(300),
+    ];
+    let history = History { routes: Routes::default(), is_upgraded: true, operations };
+    let (transcript, _) = check("the example", history);
+    assert!(transcript.to_string().contains("the WARNING of db recovered: disk"), "{transcript}");
+}
+
+#[test]
+fn a_fault_that_was_critical_long_ago_pages_when_it_is_critical_right_after_a_recovery() {
+    let steps = [
+        db(Fault(PodMount, Critical)),
+        Wait(10),
+        db(Fault(PodMount, Warning)),
+        db(Fault(Raid, Critical)),
+        Wait(420),
+        db(Recovery(Raid)),
+        db(Recovery(PodMount)),
+        Wait(20),
+        db(Fault(PodMount, Critical)),
+    ];
+    assert_eq!(pages_with(Routes::default(), true, &steps), 2);
+}
+
+#[test]
+fn a_worse_fault_gets_a_new_key_after_an_acknowledged_page_whose_responses_were_lost() {
+    let steps = [
+        Operation::ReceiversFail(Team::Shop, Loss::ResponseLost, 200),
+        db(Fault(DataMount, Critical)),
+        Wait(30),
+        db(Fault(DataMount, Warning)),
+        Wait(430),
+        db(Acknowledge),
+        db(Fault(DataMount, Critical)),
+    ];
+    assert_eq!(pages_with(Routes::default(), true, &steps), 2);
+}
+
+#[test]
+fn an_alert_that_becomes_critical_while_it_is_silenced_inhibits_no_warning() {
+    let api = |event| Operation::On(Id(Name::Api, Team::Shop), event);
+    let operations = vec![
+        api(Fault(Response, Warning)),
+        Wait(30),
+        api(Event::Silence(900)),
+        api(Outage(Symptom::ServerError)),
+        db(Fault(Raid, Warning)),
+        Wait(110),
+    ];
+    let routes = Routes { inhibition: Inhibition::All, ..Routes::default() };
+    let (transcript, _) = check("the example", History { routes, is_upgraded: true, operations });
+    assert!(transcript.to_string().contains("db is WARNING"), "{transcript}");
 }

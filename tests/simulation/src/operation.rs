@@ -138,6 +138,7 @@ impl Operation {
             Self::Restore => world.restore(),
             Self::DayPasses => {
                 world.days += 1;
+                world.day_skipped_at = Some(now);
                 world.targets.values_mut().for_each(|target| age_by_a_day(target, now));
             }
         }
@@ -151,9 +152,10 @@ impl Event {
             Self::Fault(..) | Self::Outage(_) | Self::Recovery(_) => true,
             Self::Blind => !target.is_blind,
             Self::Sighted => target.is_blind,
-            // Version 0.4.0 takes a vanished mount for a recovered one.
+            // Version 0.4.0 takes a vanished mount for a recovered one. One that was last measured a day ago is gone.
             Self::Vanish(part) => {
                 world.are_faults_tracked()
+                    && world.day_skipped_at != Some(world.now)
                     && target.is_watched()
                     && presence(part) == Presence::Present
             }

@@ -140,6 +140,7 @@ pub(crate) struct World {
     pub(crate) now: Seconds,
     /// The days that were skipped, which `now` does not count.
     pub(crate) days: u32,
+    pub(crate) day_skipped_at: Option<Seconds>,
     pub(crate) targets: BTreeMap<Id, Target>,
     /// The first node leads the shard. At most one node is faulty.
     pub(crate) nodes: [NodeState; 3],
@@ -268,6 +269,7 @@ impl World {
         Self {
             now: 0,
             days: 0,
+            day_skipped_at: None,
             targets: ids.map(|id| (id, Target::healthy(id))).collect(),
             nodes: [NodeState::Working; 3],
             routes,

@@ -36,14 +36,19 @@ impl Alert {
         self.is_firing() && self.critical_ending.is_some() && self.improved.is_none()
     }
 
+    /// Returns the name by which messages call its resource.
+    pub(super) fn resource_title(&self) -> String {
+        let annotation = |name: &str| self.annotations.get(name).map(String::as_str);
+        let name = annotation("resource_name").unwrap_or(self.label("resource_id"));
+        model::machine::view_title(name, annotation("machine"))
+    }
+
     /// Turns a copy of an alert that has outlasted its page into the resolved alert for that page.
     pub(in crate::dispatcher) fn resolve_page(&mut self, now: Now) {
         let Some(how) = self.critical_ending.filter(|_| self.is_firing()) else { return };
-        let annotation = |name: &str| self.annotations.get(name).map(String::as_str);
-        let name = annotation("resource_name").unwrap_or(self.label("resource_id"));
         let summary = format!(
             "{} still has a WARNING, but its CRITICAL fault {}",
-            model::machine::view_title(name, annotation("machine")),
+            self.resource_title(),
             describe_ending(how),
         );
         self.annotations.insert("summary".to_owned(), summary);
@@ -88,7 +93,7 @@ impl Dispatcher {
             };
             let must_leave = is_replaced
                 && receivers.contains(&&group.receiver)
-                && group.outlets.values().any(|delivery| delivery.has_sent(id, 0));
+                && group.outlets.values().any(|delivery| delivery.may_have(id));
             if must_leave {
                 group.left.insert(id);
                 self.dirty.groups.insert(slot.clone());

@@ -92,13 +92,14 @@ impl Dispatcher {
             None => Some(faults.ending_of(one).map_or(Ending::NoData, |ended| ended.how)),
         });
         let Some(endings) = endings.collect::<Option<Vec<_>>>() else {
-            // One of them has become CRITICAL, so a resolved notification would be untrue.
-            return self.merge_lesser(id, lesser, now);
+            // One of them has become CRITICAL, so a resolved notification would be untrue. No one has heard of that yet.
+            return self.merge_lesser(id, lesser, 0, now);
         };
         let how = endings.into_iter().find(|how| *how != Ending::Recovered);
         let mut annotations: Labels = alert.annotations.clone();
+        // The message waits for `group_interval`, by when the resource may have recovered too.
         let summary = format!(
-            "{} is still CRITICAL, but its WARNING {}: {}",
+            "{} was still CRITICAL when its WARNING {}: {}",
             faults.resource_name,
             describe_ending(how.unwrap_or(Ending::Recovered)),
             annotations.get("reason").map_or("", String::as_str),
@@ -112,6 +113,26 @@ impl Dispatcher {
         }
     }
 
+    /// Resolves the alert for less severe faults together with alert `id`, whose `annotations` describe the end.
+    pub(in crate::dispatcher) fn resolve_lesser_with(
+        &mut self,
+        id: Fingerprint,
+        annotations: &Labels,
+        is_removed: bool,
+        now: Now,
+    ) {
+        let Some(lesser) = self.lesser_of(id) else { return };
+        let Some(alert) = self.alerts.get(&lesser) else { return };
+        let mut annotations = annotations.clone();
+        // It must not call the resource healthy, because a new outage would not withhold this message.
+        if !is_removed {
+            let reason = alert.annotations.get("reason").map_or("", String::as_str);
+            let summary = format!("the WARNING of {} recovered: {reason}", alert.resource_title());
+            annotations.insert("summary".to_owned(), summary);
+        }
+        self.resolve(lesser, annotations, is_removed, now);
+    }
+
     /// Merges the alert for less severe faults into that of a resource that is now only WARNING. This must precede the
     /// search for the resource's alert, which is about to get the same labels. Returns true if there was one.
     pub(in crate::dispatcher) fn merge_if_improved(
@@ -121,13 +142,13 @@ impl Dispatcher {
     ) -> bool {
         let worst = desired.faults.as_ref().and_then(OutageFaults::worst);
         let found = desired.subject.and_then(|subject| self.firing_about(subject));
-        if let Some((id, _)) = found.filter(|_| worst == Some(Severity::Warning))
+        if let Some((id, alert)) = found.filter(|_| worst == Some(Severity::Warning))
             && let Some(lesser) = self.lesser_of(id)
         {
             let acknowledgement = self.alerts.get(&lesser).map(|one| one.taken_by.clone());
             let mut deliveries = self.groups.values().flat_map(|group| group.outlets.values());
             let was_sent = deliveries.any(|delivery| delivery.has_sent(lesser, 0));
-            self.merge_lesser(id, lesser, now);
+            self.merge_lesser(id, lesser, alert.sequence, now);
             if !was_sent {
                 self.page_again(id, false);
             }
@@ -144,10 +165,10 @@ impl Dispatcher {
     }
 
     /// Makes alert `id` continue `lesser` wherever that has been sent, so that they get its resolved notification.
-    fn merge_lesser(&mut self, id: Fingerprint, lesser: Fingerprint, now: Now) {
+    /// They count as knowing it as it was at `sequence`.
+    fn merge_lesser(&mut self, id: Fingerprint, lesser: Fingerprint, sequence: u64, now: Now) {
         let Some(alert) = self.alerts.get_mut(&id) else { return };
         alert.faults.iter_mut().flatten().for_each(|one| one.is_lesser = false);
-        let sequence = alert.sequence;
         let incident =
             self.alerts.get(&lesser).filter(|one| one.is_firing()).map(|one| one.incident);
         for (slot, group) in &mut self.groups {

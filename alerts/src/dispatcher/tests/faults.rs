@@ -163,7 +163,7 @@ fn a_warning_on_a_critical_resource_takes_the_routes_of_warnings_and_says_how_it
     harness.fail_over();
     harness.raise_faults(&[("raid", Critical)], &[("swap", Ending::Removed)]);
     let ended =
-        "bob -db1 is still CRITICAL, but its WARNING was removed, and did not recover: swap";
+        "bob -db1 was still CRITICAL when its WARNING was removed, and did not recover: swap";
     assert_eq!(harness.messages().0, [ended]);
 }
 

@@ -3,10 +3,12 @@
 use std::collections::BTreeMap;
 
 use super::{IMPROVEMENT_HOLD, LAG};
-use crate::world::{Part, Presence, Seconds, Severity, TICK, Target, World};
+use crate::world::{NodeState, Part, Presence, Seconds, Severity, Symptom, TICK, Target, World};
 
 /// Time after which a fault that comes back, or an outage that gets worse again, is certainly new.
 pub(super) const MEMORY: Seconds = IMPROVEMENT_HOLD + 2 * LAG;
+/// Time for which a node's attempts are evidence of whose fault a failure is.
+const BLAME_WINDOW: Seconds = 16 * TICK;
 
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Fault {
@@ -32,6 +34,8 @@ pub(super) struct Case {
     pub(super) last_blind_at: Option<Seconds>,
     /// The last time at which the monitor was blind or discarded its results.
     interrupted_at: Option<Seconds>,
+    /// True once it has had a result whose faults are told apart. Those of the first one all count as known.
+    is_tracked: bool,
     pub(super) fault_ended_at: Option<Seconds>,
     /// The last measured recovery of a fault.
     pub(super) recovered_at: Option<Seconds>,
@@ -53,6 +57,7 @@ impl Case {
             blind_since: None,
             last_blind_at: None,
             interrupted_at: None,
+            is_tracked: false,
             fault_ended_at: None,
             recovered_at: None,
             changed_at: 0,
@@ -151,6 +156,8 @@ impl Case {
             self.last_blind_at = Some(now);
         } else {
             self.measure(world);
+            let is_settled = self.interrupted_at.is_none_or(|at| now > at + TICK);
+            self.is_tracked |= world.upgraded_at.is_some() && is_settled;
         }
     }
 
@@ -199,6 +206,19 @@ impl Case {
                 Some(_) | None => {}
             }
         }
+        // A recovery that began just before an interruption is confirmed only now.
+        if is_resuming && self.faults.is_empty() && self.recovered_at.is_some() {
+            self.recovered_at = Some(now);
+        }
+        // A node's own failures pass for those of a target that has lately failed now and then for everyone.
+        if self.target.symptom == Symptom::Intermittent
+            && self.faults.is_empty()
+            && self.fault_ended_at.is_some_and(|at| now <= at + BLAME_WINDOW)
+            && world.nodes.iter().any(|node| *node != NodeState::Working)
+        {
+            self.recovered_at = Some(now);
+            self.changed_at = now;
+        }
         if self.severity() < before {
             self.minor_news_at = now + IMPROVEMENT_HOLD;
         }
@@ -221,7 +241,7 @@ impl Case {
         } else {
             self.note_news(now);
         }
-        let is_new = world.are_faults_tracked() && !is_known;
+        let is_new = world.are_faults_tracked() && self.is_tracked && !is_known;
         let new_at = is_new.then_some(now);
         let since = self.faults.get(&part).map_or(now, |fault| fault.since);
         self.faults.insert(

@@ -6,7 +6,7 @@ use crate::world::{Id, Inbox, Inhibition, Seconds, Severity, World};
 /// Two checks, `group_wait` and a margin. It is well below `group_interval`.
 pub(super) const NOTIFY_WITHIN: Seconds = 90;
 /// The wait for the checks of a parent, or the time to recover after it.
-const PARENT_WAIT: Seconds = 90;
+pub(super) const PARENT_WAIT: Seconds = 90;
 /// Everything but the outage of a resource may wait this long for its group's next notification.
 const GROUP_INTERVAL: Seconds = 300;
 /// The time until a resource is stale, and the minute for which it may be unchecked.
@@ -132,8 +132,18 @@ impl Judge {
         let Some((place, _)) = self.inboxes.all().find(|(place, _)| place.about == id) else {
             return Ok(());
         };
+        // A pager closes a key only as a whole.
+        let shares_key = |other: &&Place| {
+            place.inbox.deduplicates() && other.inbox == place.inbox && other.key == place.key
+        };
+        let others = self.inboxes.all().map(|(other, _)| other).filter(shares_key);
+        let fine_for = others.map(|other| match self.cases[&other.about].severity() {
+            Some(_) => 0,
+            None => self.steady_for(other.about, world),
+        });
         // A new leader sends no good news before it has seen the resources, and may miss the group's turn.
         let waited = self.steady_for(id, world).min(world.now - world.crashed_at);
+        let waited = fine_for.fold(waited, Seconds::min);
         let is_in_time = waited < CLOSE_WITHIN;
         self.counts.require(Rule::Closure, is_in_time, || {
             format!("{id:?} is fine at {} s, but still open at {:?}", world.now, place.inbox)

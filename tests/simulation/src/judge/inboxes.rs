@@ -74,11 +74,12 @@ impl Inboxes {
         self.open.keys().filter(|place| place.is_under(message)).cloned().collect()
     }
 
-    /// Closes the alerts that a webhook cannot tell from the one that a message resolves.
-    pub(super) fn close_twins(&mut self, place: &Place, message: &Message) {
+    /// Closes the alerts up to a severity that a webhook cannot tell from the one that a message resolves.
+    pub(super) fn close_twins(&mut self, place: &Place, message: &Message, worst: Severity) {
         let is_twin = |other: &Place, alert: &OpenAlert| {
             Place { key: place.key.clone(), ..other.clone() } == *place
                 && alert.group_key == message.group_key
+                && alert.severity <= Some(worst)
         };
         self.open.retain(|other, alert| place.inbox.deduplicates() || !is_twin(other, alert));
     }

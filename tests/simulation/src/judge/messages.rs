@@ -2,15 +2,18 @@
 
 use super::{
     Judge, LAG, MAX_BACKOFF, Rule, Violation,
-    case::Case,
+    case::{Case, Fault},
+    deadlines::PARENT_WAIT,
     inboxes::{OpenAlert, Place},
 };
 use crate::world::{Id, Inbox, Line, Message, Seconds, Severity, World};
 
+/// An outage that began more than this before its cause became CRITICAL may be another problem.
+const MAX_LEAD: Seconds = 300 - LAG;
 /// The words that a reader takes for good news.
 pub(super) const GOOD_NEWS: [&str; 3] = ["back up", "healthy", "recovered"];
 /// The words with which a resolved alert says that it is only about a lesser fault.
-const PARTIAL_END: &str = "is still CRITICAL";
+const PARTIAL_ENDS: [&str; 2] = ["was still CRITICAL", "the WARNING of"];
 /// The words with which it says that only lesser faults remain.
 const END_OF_PAGE: &str = "still has a WARNING";
 
@@ -29,13 +32,14 @@ impl Judge {
                 self.inboxes.fire(line, message, world);
             } else {
                 self.check_good_news(line, &place, world.now)?;
-                if line.summary.contains(PARTIAL_END) {
+                if PARTIAL_ENDS.iter().any(|words| line.summary.contains(words)) {
                     self.close_lesser(&place)?;
+                    self.inboxes.close_twins(&place, message, Severity::Warning);
                 } else if line.summary.contains(END_OF_PAGE) {
                     self.close_page(&place, world.now)?;
                 } else {
                     self.close(&place, world.now)?;
-                    self.inboxes.close_twins(&place, message);
+                    self.inboxes.close_twins(&place, message, Severity::Critical);
                 }
             }
         }
@@ -151,7 +155,13 @@ impl Judge {
             Inbox::Manager(_) => of_warnings.is_some_and(Inbox::deduplicates),
             inbox => of_warnings == Some(inbox),
         };
-        if gets_warnings { news_at.max(case.minor_news_at) } else { news_at }
+        if !gets_warnings {
+            return news_at;
+        }
+        // After a wait for the parent, the message for a lesser fault follows one that lists it.
+        let is_lesser = |fault: &Fault| Some(fault.severity) < case.severity();
+        let may_have_waited = case.target.parent.is_some() && case.faults.values().any(is_lesser);
+        news_at.max(case.minor_news_at) + if may_have_waited { PARENT_WAIT } else { 0 }
     }
 
     /// Rejects a first page for a resource whose cause this receiver already knows.
@@ -167,6 +177,9 @@ impl Judge {
             return Ok(());
         }
         let root_since = self.cases[&root].failing_since;
+        let critical =
+            self.cases[&root].faults.values().filter(|it| it.severity == Severity::Critical);
+        let critical_since = critical.map(|fault| fault.reached_at).min();
         let represents = |other: Id| {
             let case = &self.cases[&other];
             // An alert that has moved to another team stays open here, but no longer repeats or escalates.
@@ -174,6 +187,7 @@ impl Judge {
                 && self.root_cause(other, now) == root
                 && case.severity() == Some(Severity::Critical)
                 && case.failing_since >= root_since
+                && case.failing_since.map(|since| since + MAX_LEAD) >= critical_since
                 && self.causes(other, now).all(|cause| self.is_plainly_seen(cause, now))
         };
         let known = self.inboxes.all().find(|(other, alert)| {

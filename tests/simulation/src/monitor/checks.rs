@@ -29,6 +29,8 @@ pub(super) struct Checks {
     recent: Vec<Attempt>,
     /// The number of connections that each node has made.
     connections: [usize; 3],
+    /// True if the last check has passed. With another node's turn, an intermittent target would pass twice in a row.
+    has_passed: bool,
     /// The last report of a job.
     reported: Option<Outcome>,
 }
@@ -97,7 +99,8 @@ impl Checks {
             }
             Name::Job => unreachable!("a job is not checked"),
         };
-        if !outcome.is_passed() {
+        self.has_passed = outcome.is_passed();
+        if !self.has_passed {
             // A failure without facts would pass for one of version 0.4.0.
             metrics.facts_mut();
         }
@@ -170,7 +173,7 @@ impl Checks {
 
     fn connect(&mut self, node: usize, target: &Target) -> Attempt {
         self.connections[node] += 1;
-        let is_lucky = (self.connections[node] + node).is_multiple_of(3);
+        let is_lucky = !self.has_passed && (self.connections[node] + node).is_multiple_of(3);
         let (phase, cause) = match (target.parts[&Part::Response].fault, target.symptom) {
             (None, _) => (Phase::Waiting, Cause::Passed),
             (Some(Severity::Warning), _) | (_, Symptom::ServerError) => {
