@@ -229,7 +229,7 @@ class Upgrade:
         self.restore("backups", self.new)
         cluster.cli("backup", "create", "restored-backups", "--no-samples", node="n3")
         self.verdicts.append(records.report("backups", "restored-backups"))
-        self.verdicts.append(snapshot.report("restore", restore.CHANGES))
+        self.verdicts.append(snapshot.report("restore", restore.CHANGES, restore.ACKNOWLEDGEMENTS))
         restore.use(self.company, snapshot)
 
     def restore(self, backups: str, binary: Path) -> None:
@@ -250,11 +250,14 @@ class Upgrade:
     def restore_old(self) -> None:
         """Goes back to 0.4.0 with its backup, and then restores that with the new version."""
         self.cluster.write(self.company.config)
-        for step, binary in {"downgrade": self.old, "restore of a backup of 0.4.0": self.new}.items():
+        # The backup's window again covers the machines of its hosts.
+        changes = [CHANGES, restore.ACKNOWLEDGEMENTS, {"windows": "covers"}]
+        steps = [("downgrade", self.old, []), ("restore of a backup of 0.4.0", self.new, changes)]
+        for step, binary, changed in steps:
             for agent in self.agents:
                 agent.restart(binary.parent)
             self.restore("old-backups", binary)
-            self.verdicts.append(self.snapshot.report(step, CHANGES | restore.CHANGES))
+            self.verdicts.append(self.snapshot.report(step, restore.CHANGES, *changed))
             restore.use(self.company, self.snapshot)
 
 

@@ -20,12 +20,16 @@ ABSENT = {
 }
 # A running cluster rewrites the values of these, so only their keys are compared.
 REWRITTEN = (
-    "Head State Sink Node Source Backfill Forwarded backlog-day/ finding-part/ request-day/ change-cursor/ rules head"
+    "Head State Sink Node Source Backfill Forwarded backlog-day/ finding-part/ request-day/ change-cursor/ delivery/ "
+    "rules head"
 )
 # A restore drops these, or they expire within minutes. The views and the pages show that open alerts remain.
 DROPPED = "RestartLock Request note/ alert/ group/ incident/"
 # The other entries of a data directory. docs/operate/backup.md says why a backup does not have them.
-FILES = "raft history CLUSTER JOIN LOCK SYNCED api.sock node-alerts.json unconfirmed-alerts.json logs history-queue"
+FILES = (
+    "raft history CLUSTER JOIN LOCK SYNCED api.sock node-alerts.json unconfirmed-alerts.json logs history-queue pings "
+    "last-good-configuration.json"
+)
 
 
 def declared(file: str, value: str) -> dict[str, str]:

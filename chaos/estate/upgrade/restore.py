@@ -14,6 +14,10 @@ from .views import Snapshot, get, query
 
 # A restore starts a new incarnation, which gives the events new ids.
 CHANGES = {"events": "clusterincarnation event_id id"}
+# The new version also ends acknowledgements, so that the outages that continue page again.
+ACKNOWLEDGEMENTS = {"alerts": "acknowledgedBy muted"} | {
+    view: "acknowledged_by muted state" for view in ["incident", "incidents", "notes"]
+}
 
 
 def restore(cluster: Cluster, backups: str, binary: Path) -> None:

@@ -101,6 +101,8 @@ def create_mutes_and_jobs(company: Company, server: Server) -> None:
     request(f"{RESOURCES}/job:nightly/ping/rotate", method="POST")
     scan = {"ports": {"host": HOST, "scan": [server.server_port], "expect": []}}
     ports = {"type": "HOST", "name": "ports", "labels": {"team": "network"}, "interval": "5s", "check": scan}
+    # A change of the interval stores the schedule that has ended.
+    request(f"{RESOURCES}/host:ports", ports | {"interval": "10s"}, "PUT")
     request(f"{RESOURCES}/host:ports", ports, "PUT")
     cli("receiver", "create", "added", server.url, "--kind", "webhook", "-l", "team=added")
     cli("status-page", "post", "shop", "--title", "Slow", "--component", "Shop", "-m", "We are investigating.")

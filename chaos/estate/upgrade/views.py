@@ -92,8 +92,8 @@ class Snapshot:
         result = get(self.cluster, node, query('{__name__=~".+"}[1h]', self.until))["data"]["result"]
         return {f"{sorted(series['metric'].items())} {sample}" for series in result for sample in series["values"]}
 
-    def report(self, step: str, changes: dict[str, str]) -> bool:
-        """`changes` has the keys of each view that the step is documented to change."""
+    def report(self, step: str, *changes: dict[str, str]) -> bool:
+        """`changes` have the keys of each view that the step is documented to change."""
         after = {node: self.read(node) for node in PORTS}
         Path(f"{step}.json").write_text(json.dumps({"before": self.before} | after))
         problems = [] if self.samples else ["no sample was stored"]
@@ -101,7 +101,7 @@ class Snapshot:
             old = self.before[name]
             if view.marker not in json.dumps(old):
                 problems.append(f"{name}: `{view.marker}` was never stored")
-            lenient = replace(view, volatile=f"{view.volatile} {changes.get(name, '')}")
+            lenient = replace(view, volatile=" ".join([view.volatile, *(keys.get(name, "") for keys in changes)]))
             problems += sorted({text for node in PORTS for text in lenient.differences(old, after[node][name], name)})
         Path("audit.json").write_text(self.audit_logs)
         for node in PORTS:
