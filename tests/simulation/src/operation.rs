@@ -4,8 +4,8 @@
 //! add that to `Monitor::request`. The judge never sees an operation, only the world that results.
 
 use crate::world::{
-    Edit, Id, Layer, Loss, NodeState, Part, Presence, Routes, Seconds, Severity, Symptom, Target,
-    Team, World,
+    Edit, Id, Layer, Loss, NodeState, Part, Presence, Routes, Seconds, Severity, Symptom, TICK,
+    Target, Team, World,
 };
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -81,6 +81,8 @@ impl Operation {
         match self {
             Self::Wait(seconds) => seconds,
             Self::On(_, Event::Vanish(_)) => NOTICE_TIME,
+            // A resource forgets after a day how a fault has ended, so the leader must see that before one passes.
+            Self::On(_, Event::Dismiss(_)) => TICK,
             _ => 0,
         }
     }
