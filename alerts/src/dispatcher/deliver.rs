@@ -405,10 +405,18 @@ impl Dispatcher {
 
     /// Returns the firing alerts that a receiver has been sent since they last got worse, once per integration.
     pub fn notified_alerts(&self) -> impl Iterator<Item = &Alert> {
-        self.groups.values().flat_map(|group| group.outlets.values()).flat_map(|delivery| {
-            let sent = delivery.told.iter().filter_map(|id| self.alerts.get(id));
-            sent.filter(|alert| alert.is_firing() && alert.sequence <= delivery.sequence)
-        })
+        let deliveries = self.groups.values().flat_map(|group| group.outlets.values());
+        let sent = deliveries.flat_map(|delivery| self.sent_since_worse(delivery));
+        sent.map(|(_, alert)| alert).filter(|alert| alert.is_firing())
+    }
+
+    /// Returns the alerts that one integration has been sent since they last got worse.
+    pub(super) fn sent_since_worse<'a>(
+        &'a self,
+        delivery: &'a DeliveryState,
+    ) -> impl Iterator<Item = (Fingerprint, &'a Alert)> {
+        let sent = delivery.told.iter().filter_map(|id| Some((*id, self.alerts.get(id)?)));
+        sent.filter(|(_, alert)| alert.sequence <= delivery.sequence)
     }
 
     /// Returns the number of notifications that are due but not yet delivered.

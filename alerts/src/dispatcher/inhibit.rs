@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use model::WallTime;
 
-use super::{DeliveryState, Dispatcher, Group, delivery_state::Ids};
+use super::{Dispatcher, Group, delivery_state::Ids};
 use crate::{
     Alert, DispatchConfig, Fingerprint, HEALTH_ALERT_NAME, Labels, Level, NAME, Routable, Scope,
     is_within, owners::Owners, routing::InhibitRule,
@@ -119,13 +119,8 @@ impl Dispatcher {
         let deliveries = self.groups.values().flat_map(|group| group.outlets.values());
         let shared = deliveries.filter(|delivery| delivery.scope.is_all());
         // An alert that was sent only before it got worse says nothing about its present severity.
-        let is_sent = |delivery: &DeliveryState, id: &Fingerprint| {
-            self.alerts.get(id).is_some_and(|alert| alert.sequence <= delivery.sequence)
-        };
-        let delivered: Ids = shared
-            .flat_map(|delivery| delivery.told.iter().filter(|id| is_sent(delivery, id)))
-            .copied()
-            .collect();
+        let delivered: Ids =
+            shared.flat_map(|delivery| self.sent_since_worse(delivery)).map(|(id, _)| id).collect();
         let may_hide_notifications = |(id, alert): &Entry<'_>| {
             if self.mutes_for_all || delivered.contains(id) {
                 true
