@@ -11,7 +11,7 @@ use crate::{
     run::History,
     world::{
         Edit, Id, Inbox, Inhibition, Layer, Loss, Name, Paging,
-        Part::{DataMount, PodMount, Raid, Response, VarMount},
+        Part::{DataMount, PodMount, Raid, Response, Unit, VarMount},
         Routes,
         Severity::{Critical, Warning},
         Symptom, TICK, Team,
@@ -348,4 +348,42 @@ fn an_alert_that_becomes_critical_while_it_is_silenced_inhibits_no_warning() {
     let routes = Routes { inhibition: Inhibition::All, ..Routes::default() };
     let (transcript, _) = check("the example", History { routes, is_upgraded: true, operations });
     assert!(transcript.to_string().contains("db is WARNING"), "{transcript}");
+}
+
+#[test]
+fn the_page_for_the_latest_warning_stays_open_when_the_critical_fault_recovers() {
+    let steps = [
+        Wait(10),
+        db(Fault(VarMount, Critical)),
+        Wait(20),
+        db(Fault(Unit, Warning)),
+        Wait(30),
+        db(Fault(PodMount, Warning)),
+        Wait(10),
+        db(Recovery(VarMount)),
+        Wait(400),
+    ];
+    let routes = Routes { paging: Paging::Everything, group_by: Some("..."), ..Routes::default() };
+    assert_eq!(pages_with(routes, true, &steps), 3);
+}
+
+#[test]
+fn a_dependent_that_improves_to_a_warning_is_not_inhibited_by_its_own_alert() {
+    let parent = Id(Name::Db, Team::Lab);
+    let web = |event| Operation::On(Id(Name::Web, Team::Bank), event);
+    let operations = vec![
+        web(Outage(Symptom::Intermittent)),
+        Operation::On(parent, Fault(Unit, Critical)),
+        Wait(20),
+        web(DependOn(parent)),
+        Wait(130),
+        web(Fault(Response, Warning)),
+        Wait(110),
+    ];
+    let inhibition = Inhibition::SameResource;
+    let routes = Routes { group_by: Some("severity"), inhibition, ..Routes::default() };
+    let (transcript, _) = check("the example", History { routes, is_upgraded: true, operations });
+    let escalated =
+        transcript.messages().filter(|(_, one)| one.inbox == Inbox::Manager(Team::Bank));
+    assert_eq!(escalated.filter(|(_, one)| one.is_open).count(), 1, "{transcript}");
 }

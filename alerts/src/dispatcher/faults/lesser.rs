@@ -174,6 +174,10 @@ impl Dispatcher {
         for (slot, group) in &mut self.groups {
             let was_member = group.members.remove(&lesser);
             let mut is_changed = group.held.remove(&lesser) || was_member;
+            // It must go on under the key of the latest warning, because an older one may have been acknowledged.
+            if group.left.remove(&lesser) && !group.members.contains(&id) {
+                group.left.insert(id);
+            }
             for delivery in group.outlets.values_mut() {
                 is_changed |= delivery.replace(lesser, id, sequence);
             }

@@ -11,7 +11,7 @@ use std::{
 };
 
 use alerts::{
-    Alert, Dispatcher, Fingerprint, Inhibitors, Labels, Level, Muter, Now, Recipient,
+    Alert, Dispatcher, Fingerprint, Inhibitors, Labels, Level, MuteReason, Muter, Now, Recipient,
     resource_subject,
 };
 use model::{HealthStatus, Millis, Resource, ResourceId, ResourceSpec, Severity};
@@ -230,9 +230,14 @@ impl<'a> Selection<'a> {
         let muter = self
             .muter
             .get_or_init(|| Muter::new(self.dispatcher, &self.settings.dispatch, self.now.wall));
+        // Until the end of this pass, its own alert has the previous severity, which may inhibit the new one.
+        let withholds = |reason: &MuteReason| match reason {
+            MuteReason::Inhibited(by) => self.firing(row).is_none_or(|(own, _)| own != by.id),
+            other => other.withholds(),
+        };
         let reached = routed.recipients.iter().filter(|recipient| {
-            let is_muted = muter.decide(None, &routed.draft, Some(*recipient)).withholds();
-            !is_muted || self.was_delivered(row, recipient)
+            let mute = muter.decide(None, &routed.draft, Some(*recipient));
+            !mute.reasons().iter().any(withholds) || self.was_delivered(row, recipient)
         });
         reached.map(|recipient| (recipient.key.clone(), recipient.receiver.clone())).collect()
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::{IMPROVEMENT_HOLD, LAG};
-use crate::world::{NodeState, Part, Presence, Seconds, Severity, Symptom, TICK, Target, World};
+use crate::world::{NodeState, Part, Presence, Seconds, Severity, TICK, Target, World};
 
 /// Time after which a fault that comes back, or an outage that gets worse again, is certainly new.
 pub(super) const MEMORY: Seconds = IMPROVEMENT_HOLD + 2 * LAG;
@@ -34,6 +34,8 @@ pub(super) struct Case {
     pub(super) last_blind_at: Option<Seconds>,
     /// The last time at which the monitor was blind or discarded its results.
     interrupted_at: Option<Seconds>,
+    /// True while the nodes remember that it has failed only now and then.
+    was_intermittent: bool,
     /// True once it has had a result whose faults are told apart. Those of the first one all count as known.
     is_tracked: bool,
     pub(super) fault_ended_at: Option<Seconds>,
@@ -57,6 +59,7 @@ impl Case {
             blind_since: None,
             last_blind_at: None,
             interrupted_at: None,
+            was_intermittent: false,
             is_tracked: false,
             fault_ended_at: None,
             recovered_at: None,
@@ -114,6 +117,10 @@ impl Case {
             || target.maintenance_until != known.maintenance_until;
         if is_mute_changed || target.is_declared != known.is_declared {
             self.note_news(now);
+        }
+        if now < target.maintenance_until {
+            // A skipped day can end the window before a check falls into it.
+            self.interrupted_at = Some(now);
         }
         if target.is_declared && !self.target.is_declared {
             // The next check measures it, and may find that its earlier faults are over.
@@ -211,9 +218,12 @@ impl Case {
             self.recovered_at = Some(now);
         }
         // A node's own failures pass for those of a target that has lately failed now and then for everyone.
-        if self.target.symptom == Symptom::Intermittent
+        let has_lately_failed = !self.faults.is_empty()
+            || self.fault_ended_at.is_some_and(|at| now <= at + BLAME_WINDOW);
+        self.was_intermittent =
+            self.target.is_intermittent() || self.was_intermittent && has_lately_failed;
+        if self.was_intermittent
             && self.faults.is_empty()
-            && self.fault_ended_at.is_some_and(|at| now <= at + BLAME_WINDOW)
             && world.nodes.iter().any(|node| *node != NodeState::Working)
         {
             self.recovered_at = Some(now);
