@@ -120,10 +120,14 @@ pub async fn run(
         checks_exporter: spelling == Spelling::Former && !has_later_flag,
         ..args.clone()
     };
+    let has_password = args.password_stdin || args.password_secret.is_some();
+    if password_removed && has_password && args.user.is_none() && declaration.lacks_redis_user() {
+        note("the word before `@` was left out as a password; if it is the user, pass --user NAME");
+    }
     if args.password_stdin {
         return password::create_with_secret(args, declaration, client, output).await;
     }
-    if password_removed && args.password_secret.is_none() {
+    if password_removed && !has_password {
         return Err(CliError::Failed(
             "a password in a URL is not stored, so nothing was added; pass --password-stdin, or \
              --password-secret NAME"
@@ -349,6 +353,13 @@ struct Guessed {
     name: String,
     labels: BTreeMap<String, String>,
     check: BTreeMap<String, Map<String, Value>>,
+}
+
+impl Guessed {
+    /// Returns true for a Redis check without a user, which is valid, and so would not be noticed.
+    fn lacks_redis_user(&self) -> bool {
+        self.check.get("redis").is_some_and(|keys| !keys.contains_key("user"))
+    }
 }
 
 /// Describes a check as "http check of URL".

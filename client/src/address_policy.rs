@@ -97,8 +97,8 @@ impl AddressPolicy {
         };
         let displayed = if peer.port() == 0 { peer.ip().to_string() } else { peer.to_string() };
         let detail = format!(
-            "checks that are declared over the API may not reach {displayed}, {what}; to allow it, list {ip} in \
-             `targets.allow` of the node's configuration"
+            "checks and receivers that are declared over the API may not reach {displayed}, {what}; to allow it, \
+             list {ip} in `targets.allow` of the node's configuration"
         );
         Err(ProbeError::missed(Miss::Permission, detail))
     }

@@ -97,7 +97,7 @@ fn allow_list_needs_the_exact_address_of_a_metadata_service() {
 fn rejection_names_the_address_the_reason_and_the_remedy() {
     let rejected =
         |peer: &str| policy_allowing(&[]).permit(peer.parse().expect("an address and a port"));
-    let detail = "checks that are declared over the API may not reach [::ffff:127.0.0.1]:80, a loopback address; to \
+    let detail = "checks and receivers that are declared over the API may not reach [::ffff:127.0.0.1]:80, a loopback address; to \
         allow it, list 127.0.0.1 in `targets.allow` of the node's configuration";
     assert_eq!(
         rejected("[::ffff:127.0.0.1]:80"),

@@ -143,14 +143,14 @@ fn describe(noisy: &NoisyAlertView, names: &BTreeMap<String, String>) -> String 
     }
 }
 
-/// Returns the command that edits a rule, or the start of the one that adjusts a fault.
+/// Returns the command that edits a rule, or one that makes a fault page only once it has lasted.
 fn command_to_change(noisy: &NoisyAlertView) -> Option<String> {
     match noisy.kind {
         NoisyKind::Fault => {
             let subject =
                 noisy.subject.as_deref().map(|one| format!(" --subject {}", shell_word(one)));
             Some(format!(
-                "bellwether adjust {} {}{}",
+                "bellwether adjust {} {}{} --for 5m",
                 shell_word(noisy.resource_id.as_deref()?),
                 shell_word(&noisy.name),
                 subject.unwrap_or_default()
@@ -176,7 +176,7 @@ mod tests {
             (
                 json!({"kind": "fault", "name": "inodes", "resource_id": "host:db1", "subject": "/Ann's data"}),
                 "db1: inodes of /Ann's data",
-                Some(r"bellwether adjust host:db1 inodes --subject '/Ann'\''s data'"),
+                Some(r"bellwether adjust host:db1 inodes --subject '/Ann'\''s data' --for 5m"),
             ),
             (
                 json!({"kind": "rule", "name": "Slow", "rule_group": "shop"}),

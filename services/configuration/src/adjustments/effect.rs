@@ -120,9 +120,12 @@ impl Evidence {
             return own.selector.as_ref().map(|_| "it selects no resource now".to_owned());
         }
         Some(if self.with_fault == 0 {
+            // A check or source names its faults only while it reports them, so the code may well be right.
+            let similar = suggestion(code, &self.codes);
+            let otherwise = if similar.is_empty() { "" } else { "; otherwise" };
             format!(
-                "it has no effect now, because its resources have no metric, rule or current fault `{code}`{}",
-                suggestion(code, &self.codes)
+                "it has no effect now, because its resources have no metric, rule or current fault `{code}`; it \
+                 applies once a check or source reports that fault{otherwise}{similar}"
             )
         } else if self.with_value == 0 && (has_limit || own.change.hysteresis.is_some()) {
             format!(

@@ -178,6 +178,8 @@ async fn add_a_password_and_a_heartbeat(shell: &Shell<'_>) -> Result<()> {
     shell.prints(&format!("! {add}"), "already exists")?;
     let secrets = shell.observer.get("/api/v1/secrets").await?;
     ensure!(items(&secrets).len() == 1, "the failed command left a secret: {secrets}");
+    let ambiguous = "! bellwether add redis://ann@127.0.0.1:1 --password-secret none --dry-run";
+    shell.prints(ambiguous, "if it is the user, pass --user NAME")?;
 
     let printed = shell.run("bellwether add --name backup --heartbeat 1h")?.stdout;
     let url: reqwest::Url = printed.split_whitespace().last().context("no ping URL")?.parse()?;
