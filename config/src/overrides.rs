@@ -122,11 +122,11 @@ pub fn absolute(path: &str) -> String {
 }
 
 fn unknown(path: &str, known: &[Overridable]) -> String {
-    let names: Vec<String> =
-        known.iter().map(|(known, _)| format!("{PREFIX}{}", known.to_uppercase())).collect();
+    // The prefix would make any two names look similar.
+    let names: Vec<String> = known.iter().map(|(known, _)| known.to_uppercase()).collect();
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
-    let hint = nearest(&format!("{PREFIX}{}", path.to_uppercase()), &names);
-    format!("does not match a configuration key{hint}")
+    let hint = nearest(&path.to_uppercase(), &names).replacen('`', &format!("`{PREFIX}"), 1);
+    format!("does not match a configuration key that a variable can set{hint}")
 }
 
 fn set(tree: &mut Tree, section: &str, key: &str, value: Value, location: Location) {
@@ -210,9 +210,11 @@ mod tests {
             problems,
             [
                 "environment variable BELLWETHER_CLUSTER__SHARDS: expected an integer, found \"many\"",
-                "environment variable BELLWETHER_NODE__NAEM: does not match a configuration key, did you mean \
-                 `BELLWETHER_NODE__NAME`?",
+                "environment variable BELLWETHER_NODE__NAEM: does not match a configuration key that a variable can \
+                 set, did you mean `BELLWETHER_NODE__NAME`?",
             ]
         );
+        let (_, problems) = overridden("a: 1\n", &[("BELLWETHER_ALERTS__WITHOUT_QUORUM", "false")]);
+        assert!(problems[0].contains("can set; allowed are "), "{problems:?}");
     }
 }

@@ -1,6 +1,6 @@
 //! Sets up the nodes, targets and clients before the first round.
 
-use std::{net::Ipv4Addr, time::Instant};
+use std::{fs, net::Ipv4Addr, time::Instant};
 
 use anyhow::{Context, Result};
 use harness::{Cluster, Config, Node, cluster::name, config::ListenAddresses};
@@ -107,7 +107,10 @@ fn nodes(
         node.keep_quiet();
         // A target cannot tell the checks of a node without a quorum from slots, which invariant P counts.
         if scenario.invariants.contains('P') {
-            node.launcher().set("BELLWETHER_ALERTS__WITHOUT_QUORUM", "false");
+            // A file of its own, because scenarios replace the `alerts` section.
+            let directory = node.dir().join("conf.d");
+            fs::create_dir_all(&directory)?;
+            fs::write(directory.join("slots.yaml"), "alerts: {without_quorum: false}\n")?;
         }
         if let Some(network) = network {
             network.confine(n, node.launcher());
