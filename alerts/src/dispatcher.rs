@@ -136,6 +136,8 @@ pub struct Dispatcher {
     unrouted: BTreeSet<Fingerprint>,
     /// Those of them that must page again.
     new_keys: BTreeMap<Fingerprint, faults::NewKeys>,
+    /// The recoveries that were delivered since the last pass.
+    recoveries: recoveries::Delivered,
     /// Groups whose notifications are not yet queued in `queues`.
     unqueued: BTreeSet<String>,
     queues: BTreeMap<String, SendQueue>,
@@ -319,6 +321,7 @@ impl Dispatcher {
         self.assign_groups(config, now, false);
         self.update_muted(config, now);
         self.drop_duplicate_recoveries(config);
+        self.doubt_recovered(config);
         self.update_follow_ups(config, now);
         self.update_groups(config, now);
         if now.time.since(self.last_cleanup) >= CLEANUP_INTERVAL {

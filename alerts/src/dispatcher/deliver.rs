@@ -228,7 +228,8 @@ impl Dispatcher {
         let was_mine = receipt.attempt.1 == self.term && queue.in_flight.remove(slot);
         self.unqueued.insert(slot.clone());
         let group = self.groups.get_mut(slot).filter(|group| group.id == receipt.group_id);
-        let Some(delivery) = group.and_then(|group| group.outlets.get_mut(channel)) else { return };
+        let Some(group) = group else { return };
+        let Some(delivery) = group.outlets.get_mut(channel) else { return };
         let Some(attempt) = delivery
             .attempt
             .take_if(|attempt| (delivery.attempts, attempt.term) == receipt.attempt)
@@ -259,6 +260,8 @@ impl Dispatcher {
             let service_id = receipt.service_id.as_deref();
             delivery.follow_up.record_receipt(&attempt, service_id, delivery.has_heard, now);
             queue.failing = None;
+            let is_over = |id: &&Fingerprint| self.alerts.get(id).is_some_and(|it| !it.is_firing());
+            self.recoveries.add(attempt.resolved.iter().filter(is_over), channel, &group.key);
         } else {
             delivery.record_failure(&attempt, outcome, now);
         }

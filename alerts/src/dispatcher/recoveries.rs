@@ -1,13 +1,59 @@
-//! Sends one resolved notification for an outage that a new fault has moved to another group.
+//! The end of an outage that one receiver has from several groups, after a new fault or a change of its routes.
 //!
 //! Invariant: a receiver that can tell the groups apart by their keys still gets one for each key.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::{DeliveryState, Dispatcher, Group};
 use crate::{ChannelKey, DispatchConfig, Fingerprint};
 
+/// The ended alerts that were sent as resolved, by each [`Group::destination_key`] that may have received them.
+#[derive(Debug, Default)]
+pub(super) struct Delivered(BTreeMap<String, BTreeSet<Fingerprint>>);
+
+impl Delivered {
+    pub(super) fn add<'a>(
+        &mut self,
+        alerts: impl Iterator<Item = &'a Fingerprint>,
+        integration: &str,
+        group_key: &str,
+    ) {
+        for id in alerts {
+            for key in [group_key, ""] {
+                self.0.entry(format!("{integration} {key}")).or_default().insert(*id);
+            }
+        }
+    }
+}
+
 impl Dispatcher {
+    /// Makes the other groups of a recovered alert send it again if it returns. Their receiver believes that it is over.
+    pub(super) fn doubt_recovered(&mut self, config: &DispatchConfig) {
+        let Delivered(delivered) = std::mem::take(&mut self.recoveries);
+        let recovered: BTreeSet<_> = delivered.values().flatten().copied().collect();
+        if recovered.is_empty() {
+            return;
+        }
+        for (slot, group) in &mut self.groups {
+            let mut doubted = Vec::new();
+            for (name, delivery) in &group.outlets {
+                for id in delivery.told.intersection(&recovered) {
+                    let key = group.destination_key(name, delivery, config);
+                    if delivered.get(&key).is_some_and(|ids| ids.contains(id)) {
+                        doubted.push((name.clone(), *id));
+                    }
+                }
+            }
+            for (name, id) in doubted {
+                let Some(delivery) = group.outlets.get_mut(&name) else { continue };
+                delivery.told.remove(&id);
+                delivery.pending.insert(id);
+                delivery.is_unsure = true;
+                self.dirty.groups.insert(slot.clone());
+            }
+        }
+    }
+
     /// Drops the ended alerts from the groups that they have left, where their latest group sends the same message.
     pub(super) fn drop_duplicate_recoveries(&mut self, config: &DispatchConfig) {
         let left = self.groups.values().flat_map(|group| &group.left);

@@ -387,3 +387,29 @@ fn a_dependent_that_improves_to_a_warning_is_not_inhibited_by_its_own_alert() {
         transcript.messages().filter(|(_, one)| one.inbox == Inbox::Manager(Team::Bank));
     assert_eq!(escalated.filter(|(_, one)| one.is_open).count(), 1, "{transcript}");
 }
+
+#[test]
+fn a_chat_that_has_an_outage_twice_hears_of_its_return_after_the_first_recovery() {
+    let id = Id(Name::Db, Team::Bank);
+    let by_severity = Routes { group_by: Some("severity"), ..Routes::default() };
+    let without_pager =
+        Routes { paging: Paging::Nothing, account: 1, is_renamed: true, ..by_severity };
+    let operations = vec![
+        Operation::On(id, Fault(VarMount, Warning)),
+        Wait(30),
+        Configure(Layer::Applied, Edit::Routes(by_severity)),
+        Configure(Layer::Files, Edit::Declare(id, Team::Lab)),
+        Wait(270),
+        Configure(Layer::Applied, Edit::Routes(without_pager)),
+        RollBack(3),
+        Wait(20),
+        Operation::On(id, Recovery(VarMount)),
+        Wait(20),
+        Operation::On(id, Fault(VarMount, Warning)),
+        Wait(110),
+    ];
+    let routes = Routes { group_by: Some("..."), account: 1, is_shared: true, ..Routes::default() };
+    let (transcript, _) = check("the example", History { routes, is_upgraded: true, operations });
+    let first: Vec<_> = transcript.messages().map(|(_, one)| one.is_open).take(4).collect();
+    assert_eq!(first, [true, true, false, true], "{transcript}");
+}

@@ -232,9 +232,18 @@ impl Case {
         if self.severity() < before {
             self.minor_news_at = now + IMPROVEMENT_HOLD;
         }
+        // The faults of the first result after the upgrade take the severity of the status, which improves only later.
+        let was_critical = |((_, seen), at): (&(Part, Severity), &Seconds)| {
+            *seen == Severity::Critical && now <= at + TICK
+        };
+        let inherits_critical = world.upgraded_at.is_some()
+            && !self.is_tracked
+            && self.severity() == Some(Severity::Warning)
+            && self.seen_at.iter().any(was_critical);
         for (part, fault) in &self.faults {
+            let severity = if inherits_critical { Severity::Critical } else { fault.severity };
             self.seen_at.insert((*part, Severity::Warning), now);
-            self.seen_at.insert((*part, fault.severity), now);
+            self.seen_at.insert((*part, severity), now);
         }
         if self.has_been(Severity::Critical, now) {
             let warnings = self.faults.values_mut().filter(|it| it.severity == Severity::Warning);
