@@ -233,13 +233,13 @@ impl Case {
             self.minor_news_at = now + IMPROVEMENT_HOLD;
         }
         // The faults of the first result after the upgrade take the severity of the status, which improves only later.
-        let was_critical = |((_, seen), at): (&(Part, Severity), &Seconds)| {
-            *seen == Severity::Critical && now <= at + TICK
+        let is_improving = |((part, seen), at): (&(Part, Severity), &Seconds)| {
+            let severity = self.faults.get(part).map(|fault| fault.severity);
+            now <= at + TICK && *seen == Severity::Critical && severity < Some(*seen)
         };
         let inherits_critical = world.upgraded_at.is_some()
             && !self.is_tracked
-            && self.severity() == Some(Severity::Warning)
-            && self.seen_at.iter().any(was_critical);
+            && self.seen_at.iter().any(is_improving);
         for (part, fault) in &self.faults {
             let severity = if inherits_critical { Severity::Critical } else { fault.severity };
             self.seen_at.insert((*part, Severity::Warning), now);
