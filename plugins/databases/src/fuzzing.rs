@@ -44,7 +44,7 @@ fn token(part: &str, dialect: Dialect) -> String {
         (0, _) => doubled(&secret, "'"),
         (1, Dialect::Postgres) => format!("E'{}'", escaped()),
         (1, Dialect::Mysql) => format!("'{}'", escaped()),
-        (2, Dialect::Postgres) => format!("$tag${}$tag$", secret.replace("$tag$", "$$")),
+        (2, Dialect::Postgres) => format!("$tag${}$tag$", secret.replace("tag", "gat")),
         (2, Dialect::Mysql) => doubled(&secret, "\""),
         (3, Dialect::Postgres) => doubled(text, "\""),
         (3, Dialect::Mysql) => doubled(text, "`"),
