@@ -54,6 +54,22 @@ async fn a_retry_counts_once_but_a_deployment_after_its_rollback_counts_again() 
 }
 
 #[tokio::test]
+async fn a_retry_counts_once_after_a_detected_rollout_of_the_same_resource() {
+    let shards = open().await;
+    let now = shards.now();
+    let shop = Target::Resource { id: "shop".parse().unwrap(), labels: model::Labels::default() };
+    let post = async |at| {
+        let change = Change::new(at, "deployment", "Deploy shop", shop.clone());
+        create(&shards, &Selector::ALL, change, None, false).await.unwrap()
+    };
+    let first = post(now).await;
+    let rollout = Change::new(now.plus(Millis(1)), "deployment", "version changed", shop.clone());
+    record(&shards, vec![Change { id: derive_id(&["rollout"]), ..rollout }]).await.unwrap();
+    assert_eq!(post(now.plus(Millis(2))).await.change, first.change);
+    assert_eq!(all(&shards).len(), 2);
+}
+
+#[tokio::test]
 async fn a_key_names_one_change_of_one_team() {
     let shards = open().await;
     let post = async |team: &str, at, title| {

@@ -58,13 +58,14 @@ pub async fn create(
 ) -> Result<Created, CreateError> {
     let team = scope.to_string();
     let account = shards.teams().account_of(scope);
-    change.quota = Teams::read(shards).quota(Writer::Api(&account), &change.target);
+    let teams = Teams::read(shards);
+    change.quota = teams.quota(Writer::Api(&account), &change.target);
     change.id = match key {
         Some(key) => derive_id(&["key", &team, key]),
         None if is_dated => derive_id(&["dated", &team, &content(&change), &change.at.to_string()]),
         None => {
             shards.meta_barrier().await?;
-            id_from_predecessor(shards, &change)
+            id_from_predecessor(shards, &teams, &change)
         }
     };
     let edit = CHANGES.edit(shards, &change.id).await?;
@@ -88,11 +89,14 @@ pub async fn create(
 
 /// Only the caller's latest change for a target can be retried without a key, so that a deployment counts again after
 /// its rollback. Concurrent requests see the same predecessor, and so get the same id.
-fn id_from_predecessor(shards: &Shards, change: &Change) -> String {
+fn id_from_predecessor(shards: &Shards, teams: &Teams, change: &Change) -> String {
     let target = target_text(change);
     let own = content(change);
     let mut recent = newest_first(shards, change.at.minus(RETRY_WINDOW)..=WallTime::MAX);
-    let predecessor = match recent.find(|one| one.by == change.by && target_text(one) == target) {
+    // A detected rollout may have the caller's name, such as the empty one without authentication.
+    let is_automatic = |one: &Change| one.quota == teams.quota(Writer::Automatic, &one.target);
+    let is_own = |one: &Change| one.by == change.by && target_text(one) == target;
+    let predecessor = match recent.find(|one| is_own(one) && !is_automatic(one)) {
         Some(last) if content(&last) == own => return last.id,
         Some(last) => last.id,
         None => (change.at.0.unsigned_abs() / RETRY_WINDOW.0).to_string(),
