@@ -2,7 +2,7 @@
 
 use std::ffi::{OsStr, OsString};
 
-use model::decode::nearest;
+use model::decode::did_you_mean;
 use serde_json::{Map, Value};
 
 use super::{
@@ -125,7 +125,10 @@ fn unknown(path: &str, known: &[Overridable]) -> String {
     // The prefix would make any two names look similar.
     let names: Vec<String> = known.iter().map(|(known, _)| known.to_uppercase()).collect();
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
-    let hint = nearest(&path.to_uppercase(), &names).replacen('`', &format!("`{PREFIX}"), 1);
+    let hint = match did_you_mean(&path.to_uppercase(), &names) {
+        Some(hint) => hint.replacen('`', &format!("`{PREFIX}"), 1),
+        None => format!("; allowed are {PREFIX}{}", names.join(&format!(", {PREFIX}"))),
+    };
     format!("does not match a configuration key that a variable can set{hint}")
 }
 
@@ -215,6 +218,6 @@ mod tests {
             ]
         );
         let (_, problems) = overridden("a: 1\n", &[("BELLWETHER_ALERTS__WITHOUT_QUORUM", "false")]);
-        assert!(problems[0].contains("can set; allowed are "), "{problems:?}");
+        assert!(problems[0].contains("can set; allowed are BELLWETHER_"), "{problems:?}");
     }
 }

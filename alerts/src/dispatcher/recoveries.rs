@@ -20,7 +20,7 @@ impl Delivered {
     ) {
         for id in alerts {
             for key in [group_key, ""] {
-                self.0.entry(format!("{integration} {key}")).or_default().insert(*id);
+                self.0.entry(destination(integration, key)).or_default().insert(*id);
             }
         }
     }
@@ -106,6 +106,10 @@ impl Group {
             },
             None => self.id.as_str(),
         };
-        format!("{name} {key}")
+        destination(name, key)
     }
+}
+
+fn destination(integration: &str, key: &str) -> String {
+    format!("{integration} {key}")
 }
