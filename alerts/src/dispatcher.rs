@@ -321,6 +321,7 @@ impl Dispatcher {
         self.assign_groups(config, now, false);
         self.update_muted(config, now);
         self.drop_duplicate_recoveries(config);
+        self.drop_superseded_recoveries(config);
         self.doubt_recovered(config);
         self.update_follow_ups(config, now);
         self.update_groups(config, now);

@@ -167,9 +167,11 @@ impl Dispatcher {
             delivery.follow_up.begin_firing(channel, alerts.any(|alert| alert.taken_by.is_none()));
         }
         for id in &firing {
-            if let Some(improved) =
-                self.alerts.get_mut(id).and_then(|alert| alert.improved.as_mut())
-            {
+            let Some(alert) = self.alerts.get_mut(id) else { continue };
+            if channel.opens_incidents && alert.faults.is_some() {
+                delivery.record_level(*id, alert.level);
+            }
+            if let Some(improved) = &mut alert.improved {
                 improved.was_sent = true;
                 self.dirty.alerts.insert(*id);
             }

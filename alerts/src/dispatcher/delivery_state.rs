@@ -12,7 +12,7 @@ use model::{Backoff, Millis, ShardTime};
 use serde::{Deserialize, Serialize};
 
 use super::{Outcome, digest, follow_up::FollowUp};
-use crate::{Alert, Channel, Fingerprint, Now, Polling, Scope, alert::is_default};
+use crate::{Alert, Channel, Fingerprint, Level, Now, Polling, Scope, alert::is_default};
 
 pub(super) const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(60));
 /// Retry delay after a rejection, since the same message is likely to be rejected again.
@@ -68,10 +68,12 @@ impl<'a> GroupState<'a> {
         }
     }
 
-    fn is_unresolved(&self, id: &Fingerprint, channel: &Channel) -> bool {
+    fn is_unresolved(&self, id: &Fingerprint, channel: &Channel, warned: &Ids) -> bool {
         let Some(alert) = self.alerts.get(id) else { return false };
-        let is_page_over =
-            channel.opens_incidents && alert.has_outlasted_its_page() && !self.members.contains(id);
+        let is_page_over = channel.opens_incidents
+            && alert.has_outlasted_its_page()
+            && !self.members.contains(id)
+            && !warned.contains(id);
         alert.is_unresolved() && alert.may_reach(&self.scope) && !is_page_over
     }
 }
@@ -91,6 +93,9 @@ pub(super) struct DeliveryState {
     /// Alerts that it has been sent as firing.
     pub(super) told: Ids,
     pub(super) told_at: Option<Now>,
+    /// The outages for which a pager has rung only as warnings. The end of a CRITICAL fault does not resolve them.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(super) warned: Ids,
     /// The dispatcher's sequence number when it was last sent firing alerts.
     pub(super) sequence: u64,
     /// Alerts still to be sent. With `is_unsure` they may have arrived already.
@@ -188,12 +193,23 @@ impl DeliveryState {
         self.has_sent(id, 0) || self.is_unsure && self.pending.contains(&id)
     }
 
+    /// Records the level of an outage that is about to be sent to a pager.
+    pub(super) fn record_level(&mut self, id: Fingerprint, level: Level) {
+        if level >= Level::CRITICAL {
+            self.warned.remove(&id);
+        } else if !self.may_have(id) {
+            self.warned.insert(id);
+        }
+    }
+
     /// Treats what was sent about one alert as sent about another, as that was at `sequence`. Returns true if it knew
     /// the former.
     pub(super) fn replace(&mut self, former: Fingerprint, id: Fingerprint, sequence: u64) -> bool {
         let mut is_known = false;
         let in_flight = self.attempt.iter_mut().map(|attempt| &mut attempt.firing);
-        for ids in [&mut self.told, &mut self.pending].into_iter().chain(in_flight) {
+        for ids in
+            [&mut self.told, &mut self.pending, &mut self.warned].into_iter().chain(in_flight)
+        {
             if ids.remove(&former) {
                 ids.insert(id);
                 is_known = true;
@@ -246,12 +262,11 @@ impl DeliveryState {
         // A fallback that is no longer needed is not sent alerts that it has not received yet.
         let firing = if self.is_current { Ids::clone(&state.unmuted) } else { Ids::new() };
         let is_unsure = self.is_unsure;
-        self.pending
-            .retain(|id| is_unsure || firing.contains(id) || !state.is_unresolved(id, channel));
-        self.told.retain(|id| channel.send_resolved || state.is_unresolved(id, channel));
+        let is_unresolved = |id: &Fingerprint| state.is_unresolved(id, channel, &self.warned);
+        self.pending.retain(|id| is_unsure || firing.contains(id) || !is_unresolved(id));
+        self.told.retain(|id| channel.send_resolved || is_unresolved(id));
         let known = self.told.iter().chain(&self.pending).filter(|id| !firing.contains(id));
-        let (unlisted, resolved): (Ids, Ids) =
-            known.partition(|id| state.is_unresolved(id, channel));
+        let (unlisted, resolved): (Ids, Ids) = known.partition(|id| is_unresolved(id));
         let has_unlisted = !unlisted.is_empty();
         let is_due = if firing.is_empty() {
             !(resolved.is_empty() || has_unlisted && channel.opens_incidents)
@@ -266,6 +281,7 @@ impl DeliveryState {
         self.pending.retain(|id| !attempt.firing.contains(id) && !attempt.resolved.contains(id));
         self.told.retain(|id| !attempt.resolved.contains(id));
         self.told.extend(&attempt.firing);
+        self.warned.retain(|id| self.told.contains(id) || self.pending.contains(id));
         if !attempt.firing.is_empty() {
             (self.told_at, self.sequence) = (Some(now), attempt.sequence);
         }

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{DeliveryState, Dispatcher, Group};
-use crate::{ChannelKey, DispatchConfig, Fingerprint};
+use crate::{ChannelKey, DispatchConfig, Fingerprint, resource_subject};
 
 /// The ended alerts that were sent as resolved, by each [`Group::destination_key`] that may have received them.
 #[derive(Debug, Default)]
@@ -78,7 +78,47 @@ impl Dispatcher {
                 }
             }
         }
-        for (slot, name, id) in duplicates {
+        self.forget_told(duplicates);
+    }
+
+    /// Drops an ended alert for less severe faults where its resource's own alert has since been sent with the same
+    /// labels. The receiver would take the late resolved notification for the end of that one.
+    pub(super) fn drop_superseded_recoveries(&mut self, config: &DispatchConfig) {
+        let ended = self.entries_of(Self::LESSER).filter(|(_, lesser)| lesser.active.is_none());
+        let successors = ended.filter_map(|(id, lesser)| {
+            let subject = resource_subject(lesser.label("resource_id"), true);
+            let (own_id, own) = self.firing_about(subject)?;
+            (own.labels == lesser.labels).then_some((id, (own_id, lesser.sequence)))
+        });
+        let successors: BTreeMap<_, _> = successors.collect();
+        if successors.is_empty() {
+            return;
+        }
+        let owns: BTreeSet<_> = successors.values().map(|(own_id, _)| *own_id).collect();
+        let mut sequences = BTreeMap::new();
+        let mut candidates = Vec::new();
+        for (slot, group) in &self.groups {
+            for (name, delivery) in &group.outlets {
+                let key = || group.destination_key(name, delivery, config);
+                for id in delivery.told.intersection(&owns) {
+                    let latest = sequences.entry((*id, key())).or_default();
+                    *latest = delivery.sequence.max(*latest);
+                }
+                let lessers = delivery.told.iter().filter(|id| successors.contains_key(id));
+                candidates.extend(lessers.map(|id| (slot, name, *id, key())));
+            }
+        }
+        let superseded = candidates.into_iter().filter_map(|(slot, name, id, key)| {
+            let (own_id, sequence) = successors[&id];
+            let is_later = *sequences.get(&(own_id, key))? >= sequence;
+            is_later.then(|| (slot.clone(), name.clone(), id))
+        });
+        self.forget_told(superseded.collect());
+    }
+
+    /// Removes alerts, each given with its group's slot and an integration, so that they are not sent as resolved.
+    fn forget_told(&mut self, alerts: Vec<(String, String, Fingerprint)>) {
+        for (slot, name, id) in alerts {
             let group = self.groups.get_mut(&slot);
             if let Some(delivery) = group.and_then(|group| group.outlets.get_mut(&name)) {
                 delivery.told.remove(&id);

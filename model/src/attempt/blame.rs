@@ -36,14 +36,19 @@ pub enum Blame {
 #[must_use]
 pub fn blame(node: Option<NodeId>, recent: &[Attempt]) -> Blame {
     let latest = recent.iter().rfind(|attempt| attempt.node == node);
-    match latest.map_or(Side::Own, Attempt::side) {
+    let Some(latest) = latest else { return Blame::OwnSide };
+    match latest.side() {
         Side::Target => return Blame::Target,
         Side::Own => return Blame::OwnSide,
         Side::Either => {}
     }
     let reached = recent.last().filter(|attempt| attempt.side() == Side::Target);
     let Some(witness) = reached.and_then(|attempt| attempt.node) else { return Blame::Target };
-    if is_intermittent(node, recent) && is_intermittent(Some(witness), recent) {
+    // A failure that the witness has never had may be a new problem of the node, after the target has recovered.
+    let is_shared = recent.iter().any(|other| {
+        other.node == Some(witness) && other.phase == latest.phase && other.cause == latest.cause
+    });
+    if is_shared && is_intermittent(node, recent) && is_intermittent(Some(witness), recent) {
         return Blame::Target;
     }
     // Responses from before the node began to fail say nothing about the present.

@@ -14,13 +14,15 @@ fn timed(cause: Cause, extension: u64, took: u64, stalled: u64) -> Attempt {
     Attempt { timing: Some(timing), ..Attempt::new(Phase::Waiting, cause) }
 }
 
-/// `x` and `o` are a reset and a response of this node, `X` and `O` those of the witness, and `m` is a miss.
+/// `x` and `o` are a reset and a response of this node, `X` and `O` those of the witness, `t` is a timeout and `m`
+/// a miss.
 fn history(letters: &str) -> Vec<Attempt> {
     let mut recent = Vec::new();
     for letter in letters.chars() {
         let cause = match letter.to_ascii_lowercase() {
             'x' => Cause::Closed,
             'o' => Cause::Passed,
+            't' => Cause::TimedOut,
             _ => Cause::Missed(Miss::Resources),
         };
         let attempt = Attempt::new(Phase::Waiting, cause);
@@ -46,6 +48,8 @@ fn semantics_21_a_network_is_at_fault_only_while_another_node_succeeds_steadily(
         ("xOOOoxO", unconfirmed, "an uplink flaps"),
         ("xOOOoxOOO", network, "and the witness never fails"),
         ("xOXoxOOOOO", Blame::Target, "both fail now and then"),
+        ("xOXotOOOOO", network, "and then a route is lost"),
+        ("xOXotOOX", Blame::Target, "or the target fails in another way"),
         ("xXxXooxOOOOO", network, "a route is lost after an outage"),
         ("xo", Blame::Target, "the target responds again"),
         ("mO", Blame::OwnSide, "the node has no free port"),

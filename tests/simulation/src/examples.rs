@@ -1,5 +1,7 @@
 //! Fixed histories for cases that random ones reach too rarely to guard them in every run.
 
+mod warnings;
+
 use std::collections::BTreeSet;
 
 use crate::{
@@ -10,7 +12,7 @@ use crate::{
     },
     run::History,
     world::{
-        Edit, Id, Inbox, Inhibition, Layer, Loss, Name, Paging,
+        Edit, Id, Inbox, Inhibition, Layer, Loss, Name, NodeState, Paging,
         Part::{DataMount, PodMount, Raid, Response, Unit, VarMount},
         Routes,
         Severity::{Critical, Warning},
@@ -412,4 +414,20 @@ fn a_chat_that_has_an_outage_twice_hears_of_its_return_after_the_first_recovery(
     let (transcript, _) = check("the example", History { routes, is_upgraded: true, operations });
     let first: Vec<_> = transcript.messages().map(|(_, one)| one.is_open).take(4).collect();
     assert_eq!(first, [true, true, false, true], "{transcript}");
+}
+
+#[test]
+fn a_node_that_is_cut_off_as_an_intermittent_outage_ends_escalates_nothing() {
+    let web = |event| Operation::On(Id(Name::Web, Team::Shop), event);
+    let operations = vec![
+        web(Outage(Symptom::Intermittent)),
+        Wait(100),
+        Operation::Node(0, NodeState::CutOff),
+        web(Recovery(Response)),
+        Wait(400),
+    ];
+    let history = History { routes: Routes::default(), is_upgraded: true, operations };
+    let (transcript, _) = check("the example", history);
+    let open = transcript.messages().filter(|(_, one)| one.is_open).map(|(_, one)| one.inbox);
+    assert_eq!(Vec::from_iter(open), [Inbox::Pager(Team::Shop, 0)], "{transcript}");
 }

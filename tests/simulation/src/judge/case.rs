@@ -3,12 +3,10 @@
 use std::collections::BTreeMap;
 
 use super::{IMPROVEMENT_HOLD, LAG};
-use crate::world::{NodeState, Part, Presence, Seconds, Severity, TICK, Target, World};
+use crate::world::{Part, Presence, Seconds, Severity, TICK, Target, World};
 
 /// Time after which a fault that comes back, or an outage that gets worse again, is certainly new.
 pub(super) const MEMORY: Seconds = IMPROVEMENT_HOLD + 2 * LAG;
-/// Time for which a node's attempts are evidence of whose fault a failure is.
-const BLAME_WINDOW: Seconds = 16 * TICK;
 
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Fault {
@@ -34,8 +32,6 @@ pub(super) struct Case {
     pub(super) last_blind_at: Option<Seconds>,
     /// The last time at which the monitor was blind or discarded its results.
     interrupted_at: Option<Seconds>,
-    /// True while the nodes remember that it has failed only now and then.
-    was_intermittent: bool,
     /// True once it has had a result whose faults are told apart. Those of the first one all count as known.
     is_tracked: bool,
     pub(super) fault_ended_at: Option<Seconds>,
@@ -59,7 +55,6 @@ impl Case {
             blind_since: None,
             last_blind_at: None,
             interrupted_at: None,
-            was_intermittent: false,
             is_tracked: false,
             fault_ended_at: None,
             recovered_at: None,
@@ -216,18 +211,6 @@ impl Case {
         // A recovery that began just before an interruption is confirmed only now.
         if is_resuming && self.faults.is_empty() && self.recovered_at.is_some() {
             self.recovered_at = Some(now);
-        }
-        // A node's own failures pass for those of a target that has lately failed now and then for everyone.
-        let has_lately_failed = !self.faults.is_empty()
-            || self.fault_ended_at.is_some_and(|at| now <= at + BLAME_WINDOW);
-        self.was_intermittent =
-            self.target.is_intermittent() || self.was_intermittent && has_lately_failed;
-        if self.was_intermittent
-            && self.faults.is_empty()
-            && world.nodes.iter().any(|node| *node != NodeState::Working)
-        {
-            self.recovered_at = Some(now);
-            self.changed_at = now;
         }
         if self.severity() < before {
             self.minor_news_at = now + IMPROVEMENT_HOLD;

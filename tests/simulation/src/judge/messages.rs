@@ -1,7 +1,7 @@
 //! The rules for a message that has arrived: it is true, it is not muted, and it says something new.
 
 use super::{
-    Judge, LAG, MAX_BACKOFF, Rule, Violation,
+    IMPROVEMENT_HOLD, Judge, LAG, MAX_BACKOFF, Rule, Violation,
     case::{Case, Fault},
     deadlines::PARENT_WAIT,
     inboxes::{OpenAlert, Place},
@@ -74,7 +74,9 @@ impl Judge {
         }
         let opened_at = self.inboxes.get(place).map_or(0, |alert| alert.opened_at);
         let recovered_at = self.cases[&place.about].recovered_at;
-        let was_measured = recovered_at.is_some_and(|at| at + LAG >= opened_at);
+        // A pager that takes over the routes while an improvement is held gets a key after the recovery.
+        let hold = if line.summary.contains(END_OF_PAGE) { IMPROVEMENT_HOLD } else { 0 };
+        let was_measured = recovered_at.is_some_and(|at| at + hold + LAG >= opened_at);
         self.counts.require(Rule::Evidence, was_measured, || {
             format!("no check has seen {:?} recover by {now} s", place.about)
         })
