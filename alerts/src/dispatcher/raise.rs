@@ -232,6 +232,8 @@ impl Dispatcher {
                 return None;
             }
             let previous = std::mem::replace(&mut alert.origin, origin.to_owned());
+            // Nothing would release the end of an alert for less severe faults.
+            alert.is_end_withheld &= !alert.is_lesser();
             self.dirty.alerts.insert(fingerprint);
             self.leave_origin(&previous, fingerprint);
             self.by_origin.entry(origin.to_owned()).or_default().insert(fingerprint);

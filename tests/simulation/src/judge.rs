@@ -146,6 +146,23 @@ impl Judge {
             }
             case.observe_requests(target, world.now);
         }
+        if world.upgraded_at == Some(world.now) {
+            self.observe_upgrade(world.now);
+        }
+    }
+
+    /// Version 0.4.0 stores only the start of a status. So after the upgrade, an outage that has changed its status may
+    /// count as later than its responding parent's, and so as a problem of its own.
+    fn observe_upgrade(&mut self, now: Seconds) {
+        let may_be_separated = |case: &Case| {
+            let parent = case.target.parent.map(|parent| &self.cases[&parent]);
+            case.failing_since.is_some_and(|since| case.changed_at > since)
+                && parent.is_some_and(|one| one.cuts_off_dependents(now) && one.still_responds(now))
+        };
+        let separated = self.cases.iter().filter(|(_, case)| may_be_separated(case));
+        for id in separated.map(|(id, _)| *id).collect::<Vec<_>>() {
+            self.cases.entry(id).and_modify(|case| case.note_news(now));
+        }
     }
 
     /// Notes what a check can see at this time.

@@ -71,3 +71,28 @@ fn the_late_end_of_one_warning_does_not_resolve_the_next_at_a_webhook() {
     let routes = Routes { group_by: Some("..."), ..Routes::default() };
     assert_eq!(resolved(routes, Inbox::Chat(Team::Shop), operations), [""; 0]);
 }
+
+#[test]
+fn a_warning_that_returns_beside_a_critical_fault_is_resolved_in_the_end() {
+    let operations = vec![
+        db(Fault(DataMount, Critical)),
+        Wait(20),
+        db(Fault(PodMount, Warning)),
+        Wait(10),
+        db(Recovery(DataMount)),
+        db(Recovery(PodMount)),
+        Wait(10),
+        db(Fault(PodMount, Warning)),
+        Wait(20),
+        db(Recovery(PodMount)),
+        Wait(10),
+        db(Fault(VarMount, Critical)),
+        Wait(10),
+        db(Fault(PodMount, Warning)),
+        Wait(10),
+        db(Recovery(VarMount)),
+        db(Recovery(PodMount)),
+        Wait(400),
+    ];
+    assert_eq!(resolved(Routes::default(), Inbox::Chat(Team::Shop), operations).len(), 1);
+}

@@ -37,6 +37,7 @@ pub(super) struct Case {
     pub(super) fault_ended_at: Option<Seconds>,
     /// The last measured recovery of a fault.
     pub(super) recovered_at: Option<Seconds>,
+    pub(super) removed_at: Option<Seconds>,
     /// The last change of any kind.
     pub(super) changed_at: Seconds,
     /// The last change that may notify all receivers of the resource.
@@ -58,6 +59,7 @@ impl Case {
             is_tracked: false,
             fault_ended_at: None,
             recovered_at: None,
+            removed_at: None,
             changed_at: 0,
             news_at: 0,
             minor_news_at: 0,
@@ -122,6 +124,7 @@ impl Case {
             self.recovered_at = Some(now);
         }
         if !target.is_declared {
+            self.removed_at = Some(now);
             self.faults.clear();
             self.failing_since = None;
             self.blind_since = None;

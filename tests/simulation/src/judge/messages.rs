@@ -16,6 +16,8 @@ pub(super) const GOOD_NEWS: [&str; 3] = ["back up", "healthy", "recovered"];
 const PARTIAL_ENDS: [&str; 2] = ["was still CRITICAL", "the WARNING of"];
 /// The words with which it says that only lesser faults remain.
 const END_OF_PAGE: &str = "still has a WARNING";
+/// The words with which it says that its resource is gone.
+const REMOVAL: &str = "was removed from monitoring";
 
 impl Judge {
     pub(crate) fn read(&mut self, message: &Message, world: &World) -> Result<(), Violation> {
@@ -34,6 +36,9 @@ impl Judge {
                 self.check_good_news(line, &place, world.now)?;
                 if PARTIAL_ENDS.iter().any(|words| line.summary.contains(words)) {
                     self.close_lesser(&place)?;
+                    self.inboxes.close_twins(&place, message, Severity::Warning);
+                } else if self.ends_removed_warning(line, &place) {
+                    self.inboxes.close(&place);
                     self.inboxes.close_twins(&place, message, Severity::Warning);
                 } else if line.summary.contains(END_OF_PAGE) {
                     self.close_page(&place, world.now)?;
@@ -80,6 +85,17 @@ impl Judge {
         self.counts.require(Rule::Evidence, was_measured, || {
             format!("no check has seen {:?} recover by {now} s", place.about)
         })
+    }
+
+    /// Returns true for the late end of a warning whose resource was removed, and has come back as CRITICAL.
+    fn ends_removed_warning(&self, line: &Line, place: &Place) -> bool {
+        let case = &self.cases[&place.about];
+        let was_open = |alert: &OpenAlert| {
+            alert.severity == Some(Severity::Warning) && Some(alert.opened_at) <= case.removed_at
+        };
+        line.summary.contains(REMOVAL)
+            && case.severity() == Some(Severity::Critical)
+            && self.inboxes.get(place).is_some_and(was_open)
     }
 
     fn close(&mut self, place: &Place, now: Seconds) -> Result<(), Violation> {
