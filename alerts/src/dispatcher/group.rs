@@ -301,6 +301,10 @@ impl Dispatcher {
         let state = self.state_of(&group.members, unmuted);
         for (name, delivery) in &mut group.outlets {
             let is_retired = config.retired.iter().any(|channel| channel.name == *name);
+            if is_retired && delivery.is_current {
+                // It may have had the alerts whose responses were lost, so their end gets attempts of its own.
+                delivery.failures = 0;
+            }
             let is_unfixable =
                 is_retired && (delivery.is_refused || delivery.failures >= MAX_RETIRED_FAILURES);
             let Some(channel) = config.channel(&delivery.receiver, name).filter(|_| !is_unfixable)

@@ -431,3 +431,17 @@ fn a_node_that_is_cut_off_as_an_intermittent_outage_ends_escalates_nothing() {
     let open = transcript.messages().filter(|(_, one)| one.is_open).map(|(_, one)| one.inbox);
     assert_eq!(Vec::from_iter(open), [Inbox::Pager(Team::Shop, 0)], "{transcript}");
 }
+
+#[test]
+fn a_pager_that_is_replaced_after_many_lost_responses_is_sent_the_recovery() {
+    let operations = vec![
+        Operation::ReceiversFail(Team::Shop, Loss::ResponseLost, 500),
+        db(Fault(Unit, Critical)),
+        Wait(490),
+        Operation::Reload(Routes { account: 1, ..Routes::default() }),
+    ];
+    let history = History { routes: Routes::default(), is_upgraded: true, operations };
+    let (transcript, _) = check("the example", history);
+    let former = transcript.messages().filter(|(_, one)| one.inbox == Inbox::Pager(Team::Shop, 0));
+    assert_eq!(former.last().map(|(_, one)| one.is_open), Some(false), "{transcript}");
+}

@@ -157,7 +157,7 @@ impl Event {
             // Version 0.4.0 takes a vanished mount for a recovered one. One that was last measured a day ago is gone.
             Self::Vanish(part) => {
                 world.are_faults_tracked()
-                    && world.day_skipped_at != Some(world.now)
+                    && !target.is_overdue
                     && target.is_watched()
                     && presence(part) == Presence::Present
             }
@@ -200,6 +200,7 @@ impl Event {
 }
 
 fn age_by_a_day(target: &mut Target, now: Seconds) {
+    target.is_overdue = true;
     target.silenced_until = target.silenced_until.min(now);
     target.maintenance_until = target.maintenance_until.min(now);
     for condition in target.parts.values_mut() {

@@ -97,6 +97,8 @@ pub(crate) struct Target {
     pub(crate) is_declared: bool,
     /// True while no node can run its check.
     pub(crate) is_blind: bool,
+    /// True from a skipped day until its next check.
+    pub(crate) is_overdue: bool,
     pub(crate) parent: Option<Id>,
     pub(crate) parts: BTreeMap<Part, Condition>,
     pub(crate) symptom: Symptom,
@@ -237,6 +239,7 @@ impl Target {
             owner,
             is_declared: true,
             is_blind: false,
+            is_overdue: false,
             parent: None,
             parts: name.parts().iter().map(|part| (*part, Condition::default())).collect(),
             symptom: Symptom::default(),
@@ -287,6 +290,9 @@ impl World {
     pub(crate) fn advance(&mut self) {
         let Some(lost_for) = &mut self.quorum.lost_for else {
             self.now += TICK;
+            for target in self.targets.values_mut() {
+                target.is_overdue &= !target.is_watched() || self.now <= target.maintenance_until;
+            }
             return;
         };
         *lost_for += TICK;

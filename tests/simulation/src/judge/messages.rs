@@ -29,7 +29,7 @@ impl Judge {
             let place = Place::of(line, message);
             if line.is_firing {
                 self.check_firing(line, world.now)?;
-                self.check_cause(&place, world.now)?;
+                self.check_cause(&place, world)?;
                 self.check_page_after_change(&place)?;
                 self.inboxes.fire(line, message, world);
             } else {
@@ -183,13 +183,14 @@ impl Judge {
     }
 
     /// Rejects a first page for a resource whose cause this receiver already knows.
-    fn check_cause(&mut self, place: &Place, now: Seconds) -> Result<(), Violation> {
+    fn check_cause(&mut self, place: &Place, world: &World) -> Result<(), Violation> {
+        let now = world.now;
         let id = place.about;
         let Some(since) = self.cases[&id].failing_since else { return Ok(()) };
         let is_first = place.is_outage && self.inboxes.like(place).next().is_none();
         let is_plain = self.surroundings_changed_at(id).max(self.cases[&id].changed_at) <= since
             && self.causes(id, now).all(|cause| self.is_plainly_seen(cause, now))
-            && self.causes(id, now).skip(1).all(|cause| self.is_plain_cause(cause, since, now));
+            && self.causes(id, now).skip(1).all(|cause| self.is_plain_cause(cause, since, world));
         let root = self.root_cause(id, now);
         if root == id || !is_first || !is_plain || matches!(place.inbox, Inbox::Manager(_)) {
             return Ok(());
@@ -220,10 +221,12 @@ impl Judge {
     }
 
     /// A resource that still responds explains only what fails together with it, before anyone has acknowledged it.
-    fn is_plain_cause(&self, id: Id, effect_since: Seconds, now: Seconds) -> bool {
+    fn is_plain_cause(&self, id: Id, effect_since: Seconds, world: &World) -> bool {
         let case = &self.cases[&id];
-        let is_together = |since: Seconds| since.abs_diff(effect_since) <= LAG;
-        !case.still_responds(now)
+        // A day may have been skipped before the checks had confirmed both.
+        let is_same_day = world.day_skipped_at.is_none_or(|at| at + LAG < effect_since);
+        let is_together = |since: Seconds| is_same_day && since.abs_diff(effect_since) <= LAG;
+        !case.still_responds(world.now)
             || case.failing_since.is_some_and(is_together) && case.target.acknowledged_at.is_none()
     }
 
