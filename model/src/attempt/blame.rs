@@ -44,17 +44,21 @@ pub fn blame(node: Option<NodeId>, recent: &[Attempt]) -> Blame {
     }
     let reached = recent.last().filter(|attempt| attempt.side() == Side::Target);
     let Some(witness) = reached.and_then(|attempt| attempt.node) else { return Blame::Target };
-    // A failure that the witness has never had may be a new problem of the node, after the target has recovered.
-    let is_shared = recent.iter().any(|other| {
-        other.node == Some(witness) && other.phase == latest.phase && other.cause == latest.cause
-    });
-    if is_shared && is_intermittent(node, recent) && is_intermittent(Some(witness), recent) {
-        return Blame::Target;
-    }
     // Responses from before the node began to fail say nothing about the present.
     let last_response =
         recent.iter().rposition(|attempt| attempt.node == node && attempt.side() == Side::Target);
-    let while_failing = &recent[last_response.map_or(0, |index| index + 1)..];
+    let (earlier, while_failing) = recent.split_at(last_response.map_or(0, |index| index + 1));
+    // Another kind of failure may be a new problem of the node, after an intermittent target has recovered.
+    let has_failed_alike = |node: Option<NodeId>, attempts: &[Attempt]| {
+        let mut own = attempts.iter().filter(|other| other.node == node);
+        own.any(|other| other.phase == latest.phase && other.cause == latest.cause)
+    };
+    if has_failed_alike(node, earlier)
+        && has_failed_alike(Some(witness), recent)
+        && is_intermittent(Some(witness), recent)
+    {
+        return Blame::Target;
+    }
     let run = responses(Some(witness), while_failing).rev().take_while(|has| *has).count();
     let has_failed = responses(Some(witness), recent).any(|has| !has);
     let required = if has_failed { STEADY_RUN_AFTER_FAILURE } else { STEADY_RUN };

@@ -49,6 +49,7 @@ fn semantics_21_a_network_is_at_fault_only_while_another_node_succeeds_steadily(
         ("xOOOoxOOO", network, "and the witness never fails"),
         ("xOXoxOOOOO", Blame::Target, "both fail now and then"),
         ("xOXotOOOOO", network, "and then a route is lost"),
+        ("xOXotTtOOOOO", network, "also after a timeout everywhere"),
         ("xOXotOOX", Blame::Target, "or the target fails in another way"),
         ("xXxXooxOOOOO", network, "a route is lost after an outage"),
         ("xo", Blame::Target, "the target responds again"),

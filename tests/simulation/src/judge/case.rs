@@ -72,7 +72,10 @@ impl Case {
 
     /// Returns the time since which one and the same fault has been there to see.
     pub(super) fn faulty_since(&self) -> Option<Seconds> {
-        let oldest = self.faults.values().map(|fault| fault.since).min()?;
+        // A dismissal needs no check, so it also ends a fault while the monitor is blind.
+        let is_there = |part: &Part| self.target.parts[part].presence != Presence::Gone;
+        let remaining = self.faults.iter().filter(|(part, _)| is_there(part));
+        let oldest = remaining.map(|(_, fault)| fault.since).min()?;
         Some(oldest.max(self.failing_since?))
     }
 
@@ -162,7 +165,9 @@ impl Case {
         } else {
             self.measure(world);
             let is_settled = self.interrupted_at.is_none_or(|at| now > at + TICK);
-            self.is_tracked |= world.upgraded_at.is_some() && is_settled;
+            // A pass that awaits its confirmation leaves the status as it was, without faults.
+            let is_recovering = self.faults.is_empty() && self.fault_ended_at == Some(now);
+            self.is_tracked |= world.upgraded_at.is_some() && is_settled && !is_recovering;
         }
     }
 
