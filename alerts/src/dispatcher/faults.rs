@@ -73,7 +73,9 @@ impl KnownFault {
         let is_worse = severity > self.severity;
         self.severity = self.severity.max(severity);
         self.has_been_critical |= severity == Severity::Critical;
-        self.improved_at = (severity < self.severity).then(|| self.improved_at.unwrap_or(now.time));
+        // One that returns less severe has been better since it ended.
+        let since = self.improved_at.or(self.ended_at).unwrap_or(now.time);
+        self.improved_at = (severity < self.severity).then_some(since);
         is_worse
     }
 

@@ -1,6 +1,6 @@
-//! Warnings that outlast a CRITICAL fault of their resource.
+//! Warnings beside and after a CRITICAL fault of their resource.
 
-use super::db;
+use super::{db, pages_with};
 use crate::{
     check,
     operation::{
@@ -95,4 +95,20 @@ fn a_warning_that_returns_beside_a_critical_fault_is_resolved_in_the_end() {
         Wait(400),
     ];
     assert_eq!(resolved(Routes::default(), Inbox::Chat(Team::Shop), operations).len(), 1);
+}
+
+#[test]
+fn a_fault_that_returns_as_a_warning_pages_when_it_is_critical_long_after_its_end() {
+    let steps = [
+        db(Fault(Raid, Critical)),
+        Wait(30),
+        db(Recovery(Raid)),
+        Wait(170),
+        db(Fault(Unit, Critical)),
+        Wait(10),
+        db(Fault(Raid, Warning)),
+        Wait(240),
+        db(Fault(Raid, Critical)),
+    ];
+    assert_eq!(pages_with(Routes::default(), true, &steps), 3);
 }

@@ -107,7 +107,8 @@ impl Case {
 
     /// Returns true if it still responds, and had all of its faults long before a dependent began to fail.
     pub(super) fn is_unrelated_to(&self, dependent: &Self, now: Seconds) -> bool {
-        let is_older = |fault: &Fault| Some(fault.reached_at + MEMORY) < dependent.faulty_since();
+        let began = dependent.faults.values().map(|fault| fault.since).min();
+        let is_older = |fault: &Fault| Some(fault.reached_at + MEMORY) < began;
         self.still_responds(now) && self.faults.values().all(is_older)
     }
 
