@@ -48,7 +48,7 @@ verify: ## Check formatting, types, lints and licences; changes nothing
 coverage: ## Report line coverage per crate; fails below the minimum
 	@scripts/coverage
 
-fuzz: ## Fuzz the parsers of untrusted input; needs nightly Rust; TARGET=cursor SECONDS=600
+fuzz: ## Fuzz the parsers of untrusted input; TARGET=cursor SECONDS=600
 	@scripts/fuzz $(or $(TARGET),all) $(or $(SECONDS),60)
 
 chaos: ## Inject faults into real nodes and check the invariants; ROWS=11,dns ROUNDS=3 runs a subset

@@ -139,7 +139,7 @@ prepare_build() {
     scripts/ui retry
     mkdir -p "$CARGO_TARGET_DIR"
     if [ -f "$owner_file" ] && [ "$(cat "$owner_file")" != "$root" ]; then
-        rm -rf "$CARGO_TARGET_DIR"/*/.fingerprint/bellwether-*
+        rm -rf "$CARGO_TARGET_DIR"/*/build/bellwether-*/*/fingerprint
     fi
     printf '%s\n' "$root" >"$owner_file"
 }

@@ -20,7 +20,7 @@ env:
 jobs:
   make:
     name: ${{ matrix.part }}
-    # Provides rustup, Java 17, Maven, Chromium and shellcheck.
+    # Provides rustup, Maven, Chromium and shellcheck.
     runs-on: ubuntu-24.04
     timeout-minutes: 180
     strategy:
@@ -53,15 +53,19 @@ jobs:
 
       - uses: actions/setup-node@v6
         with:
-          node-version: "22"
+          node-version: "26"
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           cache: false
       - uses: actions/setup-python@v6
         id: python
         with:
-          python-version: "3.11"
+          python-version-file: .python-version
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: "25"
       - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none

@@ -264,7 +264,7 @@ impl Incident {
     /// Counts one firing alert less, and ends the incident if it was the last.
     pub(crate) fn remove_firing(&mut self, event: TimelineEvent, now: Now) {
         self.firing = self.firing.saturating_sub(1);
-        self.ended = Some(now).filter(|_| self.firing == 0);
+        self.ended = (self.firing == 0).then_some(now);
         self.add_to_timeline(now.wall, event);
     }
 

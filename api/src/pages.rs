@@ -84,7 +84,7 @@ async fn file(
         });
     }
     // All other paths are routed on the client.
-    let detail = "this binary was built without the web UI; install Node.js 20.19 or newer, then rebuild with `make run` or \
+    let detail = "this binary was built without the web UI; install Node.js 26 or newer, then rebuild with `make run` or \
      `make package`";
     let (_, index) = find("index.html").ok_or_else(|| ApiError::new(Kind::NotFound, detail))?;
     let index = String::from_utf8_lossy(&decompress(index)?)

@@ -34,7 +34,7 @@ pub(crate) fn resource_view(row: &Row, kinds: Kinds) -> ResourceView<'_> {
     let (spec, state) = (&row.resource.spec, &row.resource.state);
     let identity = &row.resource.identity;
     // Clients write this view back, and a node of version 0.4.0 would reject the keys that came with faults.
-    let tracked = Some(&*row.resource).filter(|_| state.health.tracks_faults());
+    let tracked = state.health.tracks_faults().then_some(&*row.resource);
     ResourceView {
         resource_id: spec.id.as_str().into(),
         resource_type: spec.resource_type.as_str().into(),

@@ -11,14 +11,13 @@ import time
 from collections.abc import Callable
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
-from typing import Any, ClassVar, TypeVar
+from typing import Any, ClassVar
 
 ROOT = Path(__file__).resolve().parents[2]
 # Whether scripts/estate has given the estate its own namespaces, which needs root.
 ISOLATED = bool(os.environ.get("ESTATE_ISOLATED"))
 # The address of the estate's servers. Nodes do not stand in for each other to reach a loopback address.
 HOST = "192.0.2.100" if ISOLATED else "127.0.0.1"
-T = TypeVar("T")
 Json = dict[str, Any]
 
 
@@ -66,7 +65,7 @@ def program(directory: Path, name: str) -> list[object]:
     return ["env", f"LD_LIBRARY_PATH={directory}/libraries", directory / "bin" / name]
 
 
-def wait_until(description: str, condition: Callable[[], T], seconds: float = 180) -> T:
+def wait_until[T](description: str, condition: Callable[[], T], seconds: float = 180) -> T:
     """Polls until the condition is true, and returns its value. An error counts as false."""
     deadline, cause = time.monotonic() + seconds, ""
     while time.monotonic() < deadline:
@@ -99,7 +98,7 @@ def repeat(seconds: float, task: Callable[[], object]) -> None:
 class Process:
     """A restartable process group that writes to NAME.log."""
 
-    _all: ClassVar[list["Process"]] = []
+    _all: ClassVar[list[Process]] = []
 
     def __init__(self, name: str, *command: object) -> None:
         self.command = [str(word) for word in command]

@@ -73,7 +73,7 @@ impl Serialize for CheckSpec {
         if serializer.is_human_readable() || self.feed().is_some() {
             return stored().serialize(serializer);
         }
-        let encode = || postcard::to_stdvec(&stored()).expect("a check is plain data").into();
+        let encode = || postcard::to_vec(&stored()).expect("a check is plain data").into();
         let bytes = self.encoded.0.get_or_init(encode);
         // The only binary format is postcard, which writes a tuple of bytes verbatim.
         let mut tuple = serializer.serialize_tuple(bytes.len())?;
@@ -266,8 +266,8 @@ mod tests {
         let mut check = CheckSpec::new("tcp", &json!({}), RunsOn::Anywhere);
         for document in [json!({"address": "é:1"}), json!({"address": "b:1", "later": true})] {
             check.set_document(&document);
-            let expected = postcard::to_stdvec(&StoredCheck::from(check.clone()));
-            assert_eq!(postcard::to_stdvec(&check), expected);
+            let expected = postcard::to_vec(&StoredCheck::from(check.clone()));
+            assert_eq!(postcard::to_vec(&check), expected);
         }
     }
 }

@@ -54,7 +54,7 @@ impl fmt::Display for Cursor {
         // Watches encode a cursor per message, so avoid reallocations.
         let mut bytes = Vec::with_capacity(16 + 16 * self.shards.len());
         bytes.push(VERSION);
-        let mut bytes = postcard::to_extend(self, bytes).expect("a cursor is plain data");
+        postcard::to_extend(self, &mut bytes).expect("a cursor is plain data");
         bytes.extend(crc32c::crc32c(&bytes).to_le_bytes());
         f.write_str(&URL_SAFE_NO_PAD.encode(bytes))
     }

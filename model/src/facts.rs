@@ -170,7 +170,7 @@ mod tests {
     #[test]
     fn facts_survive_both_encodings_and_leave_what_follows_intact() {
         let sent = (with_mounts(), 7_u8);
-        let bytes = postcard::to_stdvec(&sent).unwrap();
+        let bytes = postcard::to_vec(&sent).unwrap();
         assert_eq!(postcard::from_bytes::<(Metrics, u8)>(&bytes).unwrap(), sent);
         let json = serde_json::to_string(&sent).unwrap();
         assert_eq!(serde_json::from_str::<(Metrics, u8)>(&json).unwrap(), sent);
@@ -196,7 +196,7 @@ mod tests {
         for_rules(&mut outcome, &mut metrics, FAULT_RULES - 1);
         assert_eq!(outcome, Outcome::Passed { message: "used concerns /srv".to_owned() });
         let released = [&[1][..], &3.0_f64.to_le_bytes(), &[0; 6]].concat();
-        assert_eq!(postcard::to_stdvec(&metrics).unwrap(), released);
+        assert_eq!(postcard::to_vec(&metrics).unwrap(), released);
         assert_eq!(postcard::from_bytes::<Metrics>(&released).unwrap(), metrics);
     }
 }

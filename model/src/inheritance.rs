@@ -117,7 +117,7 @@ mod tests {
     use crate::{ResourceType, WallTime, schema_evolution, uptime::RemovedResource};
 
     fn encoded(value: &impl serde::Serialize) -> Vec<u8> {
-        postcard::to_extend(value, Vec::new()).unwrap()
+        postcard::to_vec(value).unwrap()
     }
 
     fn labels(text: &str) -> Labels {

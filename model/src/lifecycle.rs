@@ -169,7 +169,7 @@ mod tests {
                 "metadata": {"cluster_name": "mytest", "node_count": 3, "version": "17", "triggered_by": "user"},
             });
             let message: LifecycleMessage = serde_json::from_value(sent.clone()).unwrap();
-            let bytes = postcard::to_stdvec(&message).unwrap();
+            let bytes = postcard::to_vec(&message).unwrap();
             let stored: LifecycleMessage = postcard::from_bytes(&bytes).unwrap();
             assert_eq!(json!(stored), sent);
         }

@@ -183,8 +183,8 @@ mod tests {
         fn serializes_like_a_btree_map(some in some()) {
             let tree: BTreeMap<String, u32> = some.iter().cloned().collect();
             let pairs: Pairs<u32> = some.into_iter().collect();
-            let record = postcard::to_stdvec(&tree).unwrap();
-            prop_assert_eq!(&postcard::to_stdvec(&pairs).unwrap(), &record);
+            let record = postcard::to_vec(&tree).unwrap();
+            prop_assert_eq!(&postcard::to_vec(&pairs).unwrap(), &record);
             prop_assert_eq!(&postcard::from_bytes::<Pairs<u32>>(&record).unwrap(), &pairs);
             let document = serde_json::to_string(&tree).unwrap();
             prop_assert_eq!(&serde_json::to_string(&pairs).unwrap(), &document);
@@ -200,7 +200,7 @@ mod tests {
 
     #[test]
     fn untrusted_length_allocates_no_memory() {
-        let claimed = postcard::to_stdvec(&u64::MAX).unwrap();
+        let claimed = postcard::to_vec(&u64::MAX).unwrap();
         assert!(postcard::from_bytes::<Pairs<u32>>(&claimed).is_err());
     }
 }

@@ -9,8 +9,9 @@
 //! Invariant: a new field is added last, and its zero value (`None`, `false`, 0, empty, an enum's first variant) must
 //! mean the behaviour from before the field existed.
 
-use std::{fmt, marker::PhantomData};
+use std::{convert::Infallible, fmt, marker::PhantomData};
 
+use postcard::{DeserializerError, UnexpectedEnd};
 use serde::{
     Deserialize, Deserializer, Serialize, Serializer,
     de::{self, DeserializeOwned, SeqAccess, Visitor},
@@ -27,7 +28,9 @@ const USUAL_BLOCK_BYTES: usize = 512;
 /// # Errors
 ///
 /// The bytes do not match the type.
-pub fn read<T: DeserializeOwned>(bytes: &[u8]) -> postcard::Result<T> {
+pub fn read<T: DeserializeOwned>(
+    bytes: &[u8],
+) -> Result<T, DeserializerError<UnexpectedEnd, Infallible>> {
     let mut reader = postcard::Deserializer::from_flavor(Padded { rest: bytes, missing: 0 });
     T::deserialize(&mut reader)
 }
@@ -39,19 +42,20 @@ struct Padded<'a> {
 }
 
 impl<'a> Padded<'a> {
-    fn pad(&mut self, count: usize) -> postcard::Result<&'a [u8]> {
+    fn pad(&mut self, count: usize) -> Result<&'a [u8], UnexpectedEnd> {
         static ZEROS: [u8; MAX_MISSING_BYTES] = [0; MAX_MISSING_BYTES];
         self.missing += count;
         let within = self.missing <= MAX_MISSING_BYTES;
-        if within { Ok(&ZEROS[..count]) } else { Err(postcard::Error::DeserializeUnexpectedEnd) }
+        if within { Ok(&ZEROS[..count]) } else { Err(UnexpectedEnd) }
     }
 }
 
 impl<'a> postcard::de_flavors::Flavor<'a> for Padded<'a> {
     type Remainder = &'a [u8];
-    type Source = &'a [u8];
+    type PopError = UnexpectedEnd;
+    type FinalizeError = Infallible;
 
-    fn pop(&mut self) -> postcard::Result<u8> {
+    fn pop(&mut self) -> Result<u8, UnexpectedEnd> {
         self.try_take_n(1).map(|byte| byte[0])
     }
 
@@ -59,18 +63,17 @@ impl<'a> postcard::de_flavors::Flavor<'a> for Padded<'a> {
         Some(self.rest.len())
     }
 
-    fn try_take_n(&mut self, count: usize) -> postcard::Result<&'a [u8]> {
+    fn try_take_n(&mut self, count: usize) -> Result<&'a [u8], UnexpectedEnd> {
         if count > 0 && self.rest.is_empty() {
             return self.pad(count);
         }
         // A field is either complete or missing entirely.
-        let (taken, rest) =
-            self.rest.split_at_checked(count).ok_or(postcard::Error::DeserializeUnexpectedEnd)?;
+        let (taken, rest) = self.rest.split_at_checked(count).ok_or(UnexpectedEnd)?;
         self.rest = rest;
         Ok(taken)
     }
 
-    fn finalize(self) -> postcard::Result<Self::Remainder> {
+    fn finalize(self) -> Result<Self::Remainder, Infallible> {
         Ok(self.rest)
     }
 }
@@ -84,8 +87,8 @@ pub fn serialize<T: Serialize, S: Serializer>(value: &T, serializer: S) -> Resul
     if serializer.is_human_readable() {
         return value.serialize(serializer);
     }
-    let block = postcard::to_extend(value, Vec::with_capacity(USUAL_BLOCK_BYTES))
-        .map_err(serde::ser::Error::custom)?;
+    let mut block = Vec::with_capacity(USUAL_BLOCK_BYTES);
+    postcard::to_extend(value, &mut block).map_err(serde::ser::Error::custom)?;
     serializer.serialize_bytes(&block)
 }
 
@@ -316,19 +319,19 @@ mod tests {
     #[test]
     fn added_or_missing_field_affects_neither_the_value_nor_what_follows() {
         let previous = Holder { held: Older { name: "n".to_owned(), count: 7 }, after: 9 };
-        let bytes = postcard::to_stdvec(&previous).unwrap();
+        let bytes = postcard::to_vec(&previous).unwrap();
         let read: Holder<Newer> = postcard::from_bytes(&bytes).unwrap();
         let held = Newer { share: 0.0, labels: Vec::new(), note: None, ..newer() };
         assert_eq!(read, Holder { held, after: 9 });
 
-        let bytes = postcard::to_stdvec(&Holder { held: newer(), after: 9 }).unwrap();
+        let bytes = postcard::to_vec(&Holder { held: newer(), after: 9 }).unwrap();
         assert_eq!(postcard::from_bytes::<Holder<Older>>(&bytes).unwrap(), previous);
         assert_eq!(postcard::from_bytes::<Holder<Newer>>(&bytes).unwrap().held, newer());
     }
 
     #[test]
     fn truncated_field_or_excessive_length_is_an_error() {
-        let whole = postcard::to_stdvec(&newer()).unwrap();
+        let whole = postcard::to_vec(&newer()).unwrap();
         assert!(read::<Newer>(&whole[..6]).is_err(), "half of a number");
         assert!(read::<Vec<String>>(&[0xff, 0xff, 0xff, 0x7f]).is_err());
         assert!(read::<Vec<u8>>(&[0xff, 0xff, 0xff, 0x7f]).is_err());

@@ -92,8 +92,7 @@ impl Envelope {
 
 /// Returns the size of a value in the encoding of the log and the wire.
 pub(crate) fn serialized_size(data: &impl Serialize) -> usize {
-    let counter = postcard::ser_flavors::Size::default();
-    postcard::serialize_with_flavor(data, counter).expect("commands are plain data")
+    postcard::serialized_size(data).expect("commands are plain data")
 }
 
 impl From<Command> for Envelope {

@@ -33,7 +33,6 @@ use crate::{
         error::{OpenError, ProposeError},
         timing::{LEASE, MAX_SLOWDOWN, millis},
     },
-    bug,
     command::Envelope,
     store::{
         disk::{Disk, Fatal},
@@ -357,10 +356,9 @@ fn read_index(slowdown: &Slowdown) -> LinearizerOption {
     LinearizerOption::new(Some(Duration::ZERO), true).with_wait_timeout(slowdown.scale(LEASE))
 }
 
-/// openraft (0.10.0-alpha.37) cannot change its timing at run time. It drops heartbeat responses after
-/// `heartbeat_interval` and votes after `election_timeout_min`, and rejects writes when no quorum has
-/// responded for `election_timeout_max`. So these lie beyond our longest lease, and [`heartbeat`],
-/// [`elections`] and [`peer`] enforce the timing of SEMANTICS 25.
+/// openraft (0.10.2) cannot change its timing at run time. It starts elections after its election timeout, and rejects
+/// writes when no quorum has responded for `election_timeout_max`. So these lie beyond our longest lease, and
+/// [`heartbeat`], [`elections`] and [`peer`] enforce the timing of SEMANTICS 25.
 fn config(group: u64, purge_policy: PurgePolicy) -> Config {
     let longest = millis(LEASE * MAX_SLOWDOWN);
     Config {
@@ -372,7 +370,7 @@ fn config(group: u64, purge_policy: PurgePolicy) -> Config {
         install_snapshot_timeout: 60_000,
         snapshot_policy: SnapshotPolicy::LogsSinceLast(purge_policy.snapshot_after),
         max_in_snapshot_log_to_keep: purge_policy.retained,
-        enable_leader_restore: Some(bug!("bug-leader-restore")),
+        enable_leader_restore: Some(false),
         enable_pre_vote: Some(true),
         // Statistics that nothing reads, which would take 2.4 MiB for 17 groups.
         log_stage_capacity: Some(1),

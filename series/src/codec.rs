@@ -49,7 +49,7 @@ impl Writer for Vec<u8> {
     }
 
     fn record(&mut self, record: &impl Serialize) {
-        self.sized(&postcard::to_stdvec(record).expect("records are always serializable"));
+        self.sized(&postcard::to_vec(record).expect("records are always serializable"));
     }
 }
 

@@ -28,14 +28,23 @@ pub fn agent_path() -> Result<PathBuf> {
     locate("bellwether-agent")
 }
 
-fn locate(name: &str) -> Result<PathBuf> {
-    let hint = "run: cargo build";
+/// Returns the directory of the running program's profile, such as `target/debug`.
+///
+/// # Errors
+///
+/// The program is not in a target directory.
+pub fn profile_directory() -> Result<PathBuf> {
     let own =
         std::env::current_exe().context("cannot determine the path of the current executable")?;
-    let directory = own.parent().context("the executable is not in a target directory")?;
-    let profile = if directory.ends_with("deps") { directory.parent() } else { Some(directory) };
-    let profile = profile.context("the test binary is not in a target directory")?;
-    let binary = profile.join(name);
+    // Test binaries are in PROFILE/build/PACKAGE/HASH/out.
+    let is_test = own.parent().is_some_and(|directory| directory.ends_with("out"));
+    let profile = own.ancestors().nth(if is_test { 5 } else { 1 });
+    Ok(profile.context("the executable is not in a target directory")?.to_owned())
+}
+
+fn locate(name: &str) -> Result<PathBuf> {
+    let hint = "run: cargo build";
+    let binary = profile_directory()?.join(name);
     let Ok(built) = modified(&binary) else {
         bail!("{} is missing; {hint}", binary.display());
     };

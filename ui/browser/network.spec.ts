@@ -18,7 +18,9 @@ const test = base.extend<{ switches: (command: string) => Promise<string> }>({
     const responses = createInterface(simulator.stdout)[Symbol.asyncIterator]();
     await provide(async (command) => {
       simulator.stdin.write(`${command}\n`);
-      return (await responses.next()).value;
+      const response = await responses.next();
+      if (response.done) throw new Error("the simulated switches have exited");
+      return response.value;
     });
     simulator.kill();
   },

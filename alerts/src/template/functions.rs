@@ -61,7 +61,10 @@ const OTHER_FUNCTIONS: [(&str, Function); 28] = [
     ("append", |all| charge_size([list(all, 0)?, &all[1..]].concat().into())),
     ("dict", |all| {
         charge_size(fields(
-            all.chunks_exact(2).filter_map(|pair| Some((pair[0].as_str()?, pair[1].clone()))),
+            all.as_chunks()
+                .0
+                .iter()
+                .filter_map(|[key, value]| Some((key.as_str()?, value.clone()))),
         ))
     }),
     ("args", |all| {

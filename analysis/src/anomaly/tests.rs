@@ -26,7 +26,7 @@ fn alarms(points: &[Point]) -> Vec<(usize, Kind)> {
         assert!(detector.is_ready() || score == 0.0);
         let Evidence { kind, value, lower, upper } = evidence?;
         assert!(lower.is_finite() && upper.is_finite() && lower <= upper);
-        Some(((time / (5 * MINUTE)) as usize, kind)).filter(|_| value.is_finite())
+        value.is_finite().then_some(((time / (5 * MINUTE)) as usize, kind))
     };
     points.iter().filter_map(observe).collect()
 }

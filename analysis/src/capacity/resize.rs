@@ -18,7 +18,7 @@ impl Tracker {
     /// `None` if the samples do not fall far enough to include a resize.
     #[must_use]
     pub fn needs_sizes_from(&self, next: &[Point]) -> Option<i64> {
-        let last = Some(self.history.last).filter(|_| !self.history.is_empty());
+        let last = (!self.history.is_empty()).then_some(self.history.last);
         let mut highest = f64::MIN;
         let has_fall = last.iter().chain(next).any(|(_, value)| {
             highest = highest.max(*value);

@@ -37,7 +37,7 @@ class Report:
         Path("results.md").write_text(f"{self}\n")
 
     @classmethod
-    def load(cls, paths: list[Path]) -> "Report":
+    def load(cls, paths: list[Path]) -> Report:
         runs = [json.loads(path.read_text()) for path in paths]
         results = [Result(**result) for run in runs for result in run["results"]]
         return cls(results, [note for run in runs for note in run["notes"]])

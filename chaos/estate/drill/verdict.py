@@ -9,7 +9,7 @@ import re
 from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
-from enum import Enum
+from enum import StrEnum
 
 from ..chat import Message
 from ..company import Page
@@ -38,7 +38,7 @@ CHECKS = {
 SYMPTOMS = {"switch": "printer is", "firmware": "printer is"}
 
 
-class Count(str, Enum):
+class Count(StrEnum):
     MISSED = "missed"
     FALSE = "false"
     REPEATED = "repeated"
@@ -76,7 +76,7 @@ class Outage:
     # The person who was on call until `start`.
     previous_channel: str = ""
     # The open outage of the same resource that this one adds a fault to. Both end with the recovery of that one.
-    first: "Outage | None" = None
+    first: Outage | None = None
 
     def explains(self, notice: Notice) -> bool:
         if not self.expected or notice.message.at < self.start or notice.own_alert:

@@ -43,12 +43,7 @@ pub(crate) fn joined(one: &str, other: &str) -> String {
 }
 
 fn default_binary() -> Result<PathBuf> {
-    let own = std::env::current_exe().context("cannot determine the path of this binary")?;
-    // Skip `deps`, where test binaries are.
-    let mut directories =
-        own.ancestors().skip(1).skip_while(|directory| directory.ends_with("deps"));
-    let target = directories.nth(1).context("this binary is not in a Cargo target directory")?;
-    Ok(target.join("chaos").join("bellwether"))
+    Ok(harness::binary::profile_directory()?.with_file_name("chaos").join("bellwether"))
 }
 
 #[cfg(test)]

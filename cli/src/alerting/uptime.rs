@@ -186,7 +186,7 @@ fn summary_tables(response: &SummaryView) -> Vec<TableView> {
     let platform = &response.by_infrastructure_type;
     let infrastructures = (!platform.is_empty())
         .then(|| totals_table("INFRASTRUCTURE", platform.iter().map(|(name, row)| (&**name, row))));
-    let objectives = Some(objectives).filter(|_| !response.objectives.is_empty());
+    let objectives = (!response.objectives.is_empty()).then_some(objectives);
     [totals_table("TYPE", types.chain([("all", &response.overall)]))]
         .into_iter()
         .chain(infrastructures)

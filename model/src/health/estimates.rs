@@ -197,9 +197,9 @@ mod tests {
         assert!(serde_json::json!(subject.0).get("estimates").is_none());
         subject.1.thresholds.insert("n".to_owned(), adaptive());
         subject.estimate(Some(1.0), Some("full now"));
-        let health = postcard::to_stdvec(&subject.0).unwrap();
+        let health = postcard::to_vec(&subject.0).unwrap();
         assert_eq!(postcard::from_bytes::<Health>(&health).unwrap(), subject.0);
-        let policy = postcard::to_stdvec(&subject.1).unwrap();
+        let policy = postcard::to_vec(&subject.1).unwrap();
         assert_eq!(schema_evolution::read::<Policy>(&policy).unwrap(), subject.1);
         let json = serde_json::json!(subject.1);
         assert!(json["thresholds"]["m"].get("adaptive").is_none());

@@ -232,8 +232,8 @@ proptest! {
     fn replaying_the_same_inputs_gives_the_same_bytes(
         policy in any_policy(), inputs in prop::collection::vec(any_input(), 0..60),
     ) {
-        let once = postcard::to_stdvec(&run(&policy, &inputs).0).unwrap();
-        let twice = postcard::to_stdvec(&run(&policy, &inputs).0).unwrap();
+        let once = postcard::to_vec(&run(&policy, &inputs).0).unwrap();
+        let twice = postcard::to_vec(&run(&policy, &inputs).0).unwrap();
         prop_assert_eq!(once, twice);
     }
 

@@ -294,7 +294,7 @@ mod tests {
     #[test]
     fn original_kinds_use_the_legacy_format() {
         for (check, form) in first_kinds() {
-            let bytes = postcard::to_stdvec(&check).unwrap();
+            let bytes = postcard::to_vec(&check).unwrap();
             assert_eq!(bytes[0], form, "{check:?}");
             assert_eq!(postcard::from_bytes::<CheckSpec>(&bytes).unwrap(), check);
             assert_eq!(check.readable_since(), 1);
@@ -309,7 +309,7 @@ mod tests {
             CheckSpec::new("later", &json!({"a": 1}), RunsOn::Reported(Millis(7))),
             CheckSpec::new("tcp", &json!({"address": "a:1"}), RunsOn::On("n1".to_owned())),
         ] {
-            let bytes = postcard::to_stdvec(&check).unwrap();
+            let bytes = postcard::to_vec(&check).unwrap();
             assert_eq!(bytes[0], 7, "{check:?}");
             assert_eq!(postcard::from_bytes::<CheckSpec>(&bytes).unwrap(), check);
             assert_eq!(check.readable_since(), 3);

@@ -162,8 +162,8 @@ mod tests {
         let Maintenance { name, selector, resource_ids, starts_at, ends_at, reason, .. } = &plain;
         let fields = (name, selector, resource_ids, starts_at, ends_at, reason);
         // The window is nested in commands, so something follows it.
-        let released = postcard::to_stdvec(&(fields, 7u8)).unwrap();
-        assert_eq!(postcard::to_stdvec(&(&plain, 7u8)).unwrap(), released);
+        let released = postcard::to_vec(&(fields, 7u8)).unwrap();
+        assert_eq!(postcard::to_vec(&(&plain, 7u8)).unwrap(), released);
         let (read, next): (Maintenance, u8) = postcard::from_bytes(&released).unwrap();
         assert_eq!((read, next), (plain, 7));
     }
@@ -173,7 +173,7 @@ mod tests {
         let keys = json!({"selector": "a=b", "machine": false, "scrape_targets": true});
         let written = window("w", keys);
         assert_eq!(written.reach.written_keys(), [("machine", false), ("scrape_targets", true)]);
-        let bytes = postcard::to_stdvec(&(&written, 7u8)).unwrap();
+        let bytes = postcard::to_vec(&(&written, 7u8)).unwrap();
         let (read, next): (Maintenance, u8) = postcard::from_bytes(&bytes).unwrap();
         assert_eq!((read, next), (written, 7));
     }

@@ -235,9 +235,9 @@ mod tests {
     #[test]
     fn a_fault_has_the_released_encoding_until_it_has_a_detail() {
         let plain = Fault::new("a", "b");
-        assert_eq!(postcard::to_stdvec(&plain).unwrap(), [1, b'a', 1, b'b', 0, 0, 0]);
+        assert_eq!(postcard::to_vec(&plain).unwrap(), [1, b'a', 1, b'b', 0, 0, 0]);
         let both = vec![full("/srv").unmeasured(), plain];
-        let bytes = postcard::to_stdvec(&both).unwrap();
+        let bytes = postcard::to_vec(&both).unwrap();
         assert_eq!(postcard::from_bytes::<Vec<Fault>>(&bytes).unwrap(), both);
         let json = serde_json::to_string(&both).unwrap();
         assert_eq!(serde_json::from_str::<Vec<Fault>>(&json).unwrap(), both);

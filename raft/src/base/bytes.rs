@@ -122,9 +122,9 @@ mod tests {
         // 300 bytes need a length of two bytes.
         let values = [None, Some(Vec::new()), Some(vec![0, 127, 128]), Some(vec![255; 300])];
         let records: Records = values.map(|value| ("k".to_owned(), value.map(Arc::from))).into();
-        let sequence = postcard::to_extend(&records, Vec::new()).unwrap();
+        let sequence = postcard::to_vec(&records).unwrap();
         let field = Field(records);
-        assert_eq!(postcard::to_extend(&field, Vec::new()).unwrap(), sequence);
+        assert_eq!(postcard::to_vec(&field).unwrap(), sequence);
         assert_eq!(model::schema_evolution::read::<Field>(&sequence).unwrap(), field);
     }
 }

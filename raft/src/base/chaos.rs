@@ -49,7 +49,6 @@
 //! | `bug-no-barrier` | actors start before the term is open |
 //! | `bug-forget-committed` | a restart loses the commit index |
 //! | `bug-shorten-before-written` | entries are purged before the applied state is durable |
-//! | `bug-leader-restore` | a restarted leader resumes its previous term |
 //! | `bug-transfer-behind` | leadership is transferred to a lagging or dead node |
 //! | `bug-reuse-node-id` | a node gets the id of another node with the same name |
 
@@ -64,7 +63,7 @@ use std::{
 
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-const NAMES: [&str; 36] = [
+const NAMES: [&str; 35] = [
     "before-append",
     "before-sync",
     "after-sync-before-ack",
@@ -98,7 +97,6 @@ const NAMES: [&str; 36] = [
     "bug-no-barrier",
     "bug-forget-committed",
     "bug-shorten-before-written",
-    "bug-leader-restore",
     "bug-transfer-behind",
     "bug-reuse-node-id",
 ];

@@ -1,5 +1,5 @@
 //! Sends the heartbeats of all groups that this node leads on one tick, so that they share packets. openraft
-//! (0.10.0-alpha.37) spreads its groups over the interval, so each would cost its own packets and wake-ups. Idle
+//! (0.10.2) keeps a separate timer for each group, so each would cost its own packets and wake-ups. Idle
 //! groups share one [`renewal`] instead.
 
 use std::{collections::BTreeMap, pin::pin, sync::Arc, time::Duration};

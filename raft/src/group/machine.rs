@@ -257,7 +257,7 @@ pub(crate) struct Machine {
     starting: Starting,
 }
 
-/// True while a group is starting. openraft then requests the current snapshot only to read its metadata (alpha.37:
+/// True while a group is starting. openraft then requests the current snapshot only to read its metadata (0.10.2:
 /// twice, in `StorageHelper::get_initial_state`). Serialising every group for that would dominate the restart time.
 #[derive(Clone, Default)]
 pub(crate) struct Starting(Arc<AtomicBool>);
@@ -370,7 +370,7 @@ impl RaftStateMachine<TypeConfig> for Machine {
 impl RaftSnapshotBuilder<TypeConfig> for Machine {
     type SnapshotData = SnapshotBytes;
 
-    /// Returns metadata only. openraft (0.10.0-alpha.37) uses it just to decide which entries to purge; the data is
+    /// Returns metadata only. openraft (0.10.2) uses it just to decide which entries to purge; the data is
     /// serialised on demand.
     async fn build_snapshot(&mut self) -> io::Result<snapshot::Snapshot> {
         let replica = Arc::clone(&self.replica);

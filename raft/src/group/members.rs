@@ -99,7 +99,7 @@ impl Group {
         with_timeout(self.number(), "adding a learner", learner).await
     }
 
-    /// Completes a membership change whose leader failed before the second phase. openraft (0.10.0-alpha.37) leaves
+    /// Completes a membership change whose leader failed before the second phase. openraft (0.10.2) leaves
     /// that to the application.
     pub(crate) async fn finish_change(&self) -> Result<(), MembershipError> {
         let (node, _) = self.require_leader()?;
@@ -144,7 +144,7 @@ impl Group {
         let group = self.number();
         let (node, last) = self.require_leader()?;
         if !voters.contains(&node) {
-            // openraft (0.10.0-alpha.37) would report this node as the leader for a while, and debug builds panic on
+            // openraft (0.10.2) would report this node as the leader for a while, and debug builds panic on
             // the next change.
             return Err(MembershipError::IsLeader { group, node });
         }
@@ -215,8 +215,8 @@ impl Group {
     pub(crate) async fn transfer(&self, to: NodeId) -> Result<(), MembershipError> {
         let group = self.number();
         let (node, last) = self.require_leader()?;
-        // openraft (0.10.0-alpha.37) never cancels a failed transfer. With a dead or lagging target, the group would be
-        // unavailable until the next election.
+        // openraft (0.10.2) ends a failed transfer only after its own, long election timeout. With a dead or lagging
+        // target, the group would be unavailable until the next election.
         if let Some(detail) = self.transfer_obstacle(to, (node, last))?
             && !bug!("bug-transfer-behind")
         {

@@ -55,7 +55,7 @@ impl Group {
                 Role::Leader(_) => Some(NodeId(metrics.id)),
                 Role::Follower { leader } => leader,
             },
-            learners: membership.learner_ids().map(NodeId).collect(),
+            learners: membership.non_write_voter_ids().map(NodeId).collect(),
             changing: membership.get_joint_config().len() > 1,
             voters,
             former: previous,

@@ -129,7 +129,7 @@ impl Shards {
         Box::pin(async move { self.manager.group_of(group)?.drop_learner(node).await })
     }
 
-    /// Completes a membership change whose leader failed before the second phase. openraft (0.10.0-alpha.37) leaves
+    /// Completes a membership change whose leader failed before the second phase. openraft (0.10.2) leaves
     /// that to the application.
     ///
     /// # Errors

@@ -189,14 +189,14 @@ impl Encoding {
     fn encode(self, message: &impl Serialize) -> Result<Vec<u8>, String> {
         match self {
             Self::Json => serde_json::to_vec(message).map_err(|error| error.to_string()),
-            Self::Postcard => postcard::to_stdvec(message).map_err(|error| error.to_string()),
+            Self::Postcard => postcard::to_vec(message).map_err(|error| error.to_string()),
         }
     }
 
     fn decode<T: DeserializeOwned>(self, bytes: &[u8]) -> Result<T, String> {
         let decoded = match self {
             Self::Json => serde_json::from_slice(bytes).map_err(|error| error.to_string()),
-            Self::Postcard => schema_evolution::read(bytes).map_err(|error| error.to_string()),
+            Self::Postcard => schema_evolution::read(bytes).map_err(|error| format!("{error:?}")),
         };
         decoded.map_err(|error| {
             format!("cannot decode a message of another node: {error}; upgrade all nodes")

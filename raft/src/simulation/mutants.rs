@@ -79,11 +79,6 @@ fn purging_entries_before_the_state_is_durable_is_caught() {
 }
 
 #[test]
-fn resuming_leadership_after_a_restart_is_caught() {
-    is_caught("bug-leader-restore", any_history);
-}
-
-#[test]
 fn a_transfer_to_a_lagging_node_is_caught() {
     is_caught("bug-transfer-behind", transfer_to_lagging_node);
 }

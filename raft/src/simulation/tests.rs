@@ -198,6 +198,26 @@ fn a_leader_with_a_stalled_disk_is_replaced() {
 }
 
 #[test]
+fn followers_with_stalled_disks_are_no_quorum() {
+    simulated(async {
+        let cluster = Cluster::of(&NODES, SHARDS).await;
+        assert!(declare(&cluster, "before").await);
+        for follower in &NODES[1..] {
+            cluster.hang_disk(*follower, Duration::from_secs(20));
+        }
+        let leader = cluster.node(NODES[0]);
+        let write = leader.declare(registration(spec("r1")), None);
+        assert!(!matches!(timeout(Duration::from_secs(5), write).await, Ok(Ok(_))));
+        sleep(Duration::from_secs(5)).await;
+        let shard = ShardId::of(&"r1".parse().unwrap(), SHARDS);
+        assert!(!leader.role(shard).borrow().is_leader(), "it cannot commit, so it must not lead");
+        cluster.settle().await;
+        assert!(declare(&cluster, "after").await);
+        cluster.close().await;
+    });
+}
+
+#[test]
 fn semantics_1_a_failover_adds_and_loses_no_time_despite_clock_skew() {
     simulated(async {
         let cluster = Cluster::of(&NODES, SHARDS).await;

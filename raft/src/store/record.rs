@@ -48,9 +48,10 @@ impl From<Damaged> for io::Error {
 }
 
 pub(crate) fn encode<R: Record>(key: &[u8], record: &R) -> Vec<u8> {
-    let mut start = Vec::with_capacity(record.size_hint() + 1 + CHECKSUM);
-    start.push(R::VERSION);
-    seal(key, postcard::to_extend(record, start).expect("records are plain data of known length"))
+    let mut bytes = Vec::with_capacity(record.size_hint() + 1 + CHECKSUM);
+    bytes.push(R::VERSION);
+    postcard::to_extend(record, &mut bytes).expect("records are plain data of known length");
+    seal(key, bytes)
 }
 
 /// Appends the checksum to a version and its body.

@@ -14,7 +14,7 @@ use super::{
     disk::{Batch, Rows, Space, View},
     keys::{Keys, Kind},
     record::{Record, decode, encode, verify},
-    types::{AppliedState, CommittedLeaderId, read_applied},
+    types::{AppliedState, TypeConfig, read_applied},
 };
 
 const NAME: &[u8] = b"snapshot";
@@ -30,8 +30,7 @@ pub const KEYFRAME_LIFETIME: u64 = 16_384;
 /// The compressed data.
 pub(crate) type SnapshotBytes = Vec<u8>;
 /// openraft's snapshot type with our data.
-pub(crate) type Snapshot =
-    openraft::storage::Snapshot<CommittedLeaderId, u64, openraft::impls::BasicNode, SnapshotBytes>;
+pub(crate) type Snapshot = openraft::alias::SnapshotOf<TypeConfig, SnapshotBytes>;
 
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Content(Vec<(Vec<u8>, Vec<u8>)>);

@@ -39,7 +39,7 @@ pub(crate) type LeaderId = leader_id_std::LeaderId<u64, u64>;
 pub(crate) type CommittedLeaderId = openraft::alias::CommittedLeaderIdOf<TypeConfig>;
 pub(crate) type LogId = openraft::LogId<CommittedLeaderId>;
 pub(crate) type Entry = openraft::alias::EntryOf<TypeConfig>;
-pub(crate) type StoredMembershipOf = StoredMembership<CommittedLeaderId, u64, BasicNode>;
+pub(crate) type StoredMembershipOf = openraft::alias::StoredMembershipOf<TypeConfig>;
 pub(crate) type SnapshotMeta = openraft::alias::SnapshotMetaOf<TypeConfig>;
 /// A subscription to this replica's server state in openraft.
 pub(crate) type ServerMetrics =
@@ -114,9 +114,9 @@ pub(crate) struct Members {
 }
 
 impl Members {
-    /// Returns true if openraft accepts this membership.
+    /// Returns true if openraft accepts this membership, and each voter set can form a quorum.
     pub(crate) fn are_valid(&self) -> bool {
-        self.clone().checked().is_some()
+        self.voters.iter().all(|voters| !voters.is_empty()) && self.clone().checked().is_some()
     }
 
     fn checked(self) -> Option<Membership<u64, BasicNode>> {
@@ -260,5 +260,18 @@ pub(crate) fn read_applied(view: &dyn View, keys: Keys) -> io::Result<AppliedSta
     match view.get(Space::State, &key)? {
         Some(bytes) => Ok(decode(&key, &bytes)?),
         None => Ok(AppliedState::default()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_empty_voter_set_is_invalid() {
+        let mut members = Members::single(1);
+        assert!(members.are_valid());
+        members.voters.push(BTreeSet::new());
+        assert!(!members.are_valid());
     }
 }

@@ -254,7 +254,8 @@ mod tests {
     #[test]
     fn marks_of_older_versions_compare_indexes() {
         let old = BTreeMap::from([(4_u64, 9_u64)]);
-        let body = postcard::to_extend(&old, vec![1]).unwrap();
+        let mut body = vec![1];
+        postcard::to_extend(&old, &mut body).unwrap();
         let bytes = super::super::record::seal(NAME.as_bytes(), body);
         let directory = tempfile::tempdir().unwrap();
         fs::write(directory.path().join(NAME), bytes).unwrap();

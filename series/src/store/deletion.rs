@@ -265,7 +265,7 @@ impl Store {
     fn save_tombstones(&self) -> io::Result<()> {
         let tombstones = self.inner.read().tombstones.clone();
         let stored: Vec<_> = tombstones.iter().map(|one| (one.before, &one.deletion)).collect();
-        let bytes = postcard::to_stdvec(&stored).map_err(io::Error::other)?;
+        let bytes = postcard::to_vec(&stored).map_err(io::Error::other)?;
         let temp_path = self.temp_path();
         let mut file = File::options().write(true).create_new(true).mode(0o600).open(&temp_path)?;
         file.write_all(&[&crc32c::crc32c(&bytes).to_le_bytes()[..], &bytes].concat())

@@ -19,7 +19,7 @@ const RECORD_OVERHEAD: usize = 100;
 pub static CHANGES: Collection<Change> = Collection::with_encoding(
     Prefix::Change,
     Limits::NONE,
-    |change| postcard::to_stdvec(change).expect("a change is plain data"),
+    |change| postcard::to_vec(change).expect("a change is plain data"),
     |bytes| schema_evolution::read(bytes).ok(),
 );
 

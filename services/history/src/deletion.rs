@@ -40,7 +40,7 @@ impl History {
             let at = shared.now();
             let end = store.newest(&selectors).unwrap_or(at).max(at).min(*range.end());
             let deletion = Deletion { selectors, range: *range.start()..=end };
-            postcard::to_stdvec(&Request { at, deletion }).map_err(io::Error::other)
+            postcard::to_vec(&Request { at, deletion }).map_err(io::Error::other)
         };
         let request = self.0.with_store(encode).await?;
         let index = self
@@ -76,7 +76,7 @@ fn not_deleted(error: &ProposeError) -> Unavailable {
 fn decode(bytes: &[u8]) -> Option<Request> {
     let request = postcard::from_bytes(bytes);
     request
-        .inspect_err(|error| warn!(%error, "skipping a series deletion that cannot be decoded"))
+        .inspect_err(|error| warn!(?error, "skipping a series deletion that cannot be decoded"))
         .ok()
 }
 

@@ -232,9 +232,9 @@ mod tests {
     #[test]
     fn a_request_has_the_bare_prefix_and_a_response_has_no_tag() {
         let request = (REQUEST_PREFIX, PeerRequest::Journal { group: 1, after: 7 });
-        assert_eq!(postcard::to_stdvec(&request).unwrap(), b"\0history\x03\x01\x07");
+        assert_eq!(postcard::to_vec(&request).unwrap(), b"\0history\x03\x01\x07");
         for response in [PeerResponse::Bytes(vec![9]), PeerResponse::Keyframe([9].into())] {
-            assert_eq!(postcard::to_stdvec(&response).unwrap(), [1, 9]);
+            assert_eq!(postcard::to_vec(&response).unwrap(), [1, 9]);
         }
     }
 }

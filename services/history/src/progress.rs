@@ -61,7 +61,7 @@ impl ProgressFile {
     pub(crate) fn update(&self, change: impl FnOnce(&mut Progress)) -> io::Result<()> {
         let _one = self.writing.lock();
         change(&mut self.get());
-        let bytes = postcard::to_stdvec(&*self.get()).map_err(io::Error::other)?;
+        let bytes = postcard::to_vec(&*self.get()).map_err(io::Error::other)?;
         let bytes = [&xxhash_rust::xxh3::xxh3_64(&bytes).to_le_bytes()[..], &bytes].concat();
         let write = |name| raft::replace_atomically(&self.directory.join(name), &bytes).map(drop);
         write(COPY).and(write(NAME))

@@ -38,7 +38,6 @@ struct Runner {
 impl Probing {
     /// Returns the function that runs extra checks, and serves those of other nodes from now on. `probes` must have no
     /// stores.
-    #[must_use]
     pub fn extra_check_runner(&self, probes: Probes) -> RunExtraCheck {
         let pool = Pool::new(MAX_CONCURRENT_CHECKS, self.shards.stalls());
         let runner = Arc::new(Runner { probing: self.clone(), probes, pool });

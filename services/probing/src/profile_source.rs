@@ -47,7 +47,6 @@ pub struct Profiles {
 
 impl Profiles {
     /// Declares and removes the source until `stop`, and adds its probe to `extend`.
-    #[must_use]
     pub fn start(self, extend: ExtendProbe, stop: &CancellationToken) -> ExtendProbe {
         tokio::spawn(self.shards.while_leader(
             "profiles",

@@ -61,7 +61,7 @@ impl<T: Serialize + DeserializeOwned> Collection<T> {
         Self::with_encoding(
             prefix,
             limits,
-            |value| postcard::to_stdvec(value).expect("a stored type is plain data"),
+            |value| postcard::to_vec(value).expect("a stored type is plain data"),
             |bytes| postcard::from_bytes(bytes).ok(),
         )
     }

@@ -73,7 +73,7 @@ async function list(stop: AbortSignal): Promise<void> {
   const [fresh, known] = [new Map<string, Row>(), new Map<string, Labels>()];
   // The initial list is rendered page by page. A relist replaces the cache only once it is complete.
   if (!wasComplete) byId = fresh;
-  for (let next = `limit=${FIRST_PAGE_SIZE}`; ; ) {
+  for (let next = `limit=${FIRST_PAGE_SIZE}`; ;) {
     const path = `${INFRASTRUCTURE}/resources?fields=${FIELDS}&consistency=stale&${next}`;
     const response = await send(path, { signal: withTimeout(stop) });
     const page: ListedResource[] = await response.json();

@@ -64,7 +64,7 @@ impl Monitored {
         let prior = self.row.state.health.clone();
         self.row.observe(now, WallTime(now.0.cast_signed()), input);
         let health = &self.row.state.health;
-        let bytes = postcard::to_stdvec(health).unwrap();
+        let bytes = postcard::to_vec(health).unwrap();
         assert_eq!(postcard::from_bytes::<Health>(&bytes).unwrap(), *health);
         let generation = self.row.identity.generation;
         let inputs = Inputs { at: now, generation, config_version: 0, input: input.clone(), prior };

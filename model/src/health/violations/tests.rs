@@ -203,7 +203,7 @@ fn violations_survive_both_encodings_and_reach_no_older_agent() {
     host.row.state.health.set_estimates(&Estimates::default(), ShardTime(0));
     let health = &host.row.state.health;
     assert_eq!(health.estimates(), None);
-    let bytes = postcard::to_stdvec(health).unwrap();
+    let bytes = postcard::to_vec(health).unwrap();
     assert_eq!(postcard::from_bytes::<Health>(&bytes).unwrap(), *health);
     let json = serde_json::to_string(health).unwrap();
     assert_eq!(serde_json::from_str::<Health>(&json).unwrap(), *health);

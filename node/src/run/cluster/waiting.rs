@@ -193,23 +193,18 @@ impl Waiting {
     async fn auto_bootstrap(&self, credentials: &net::Credentials, config: &Config) -> Infallible {
         let founder = config.cluster.founder.as_ref();
         let is_founder = founder.is_some_and(|founder| founder.eq_ignore_ascii_case(&self.name));
-        if !is_founder {
-            return pending().await;
-        }
         let mut notified = String::new();
-        loop {
-            match self.bootstrap(self.check_no_cluster_exists(credentials, false)).await {
-                Ok(_) => return pending().await,
-                Err(reason) if reason != notified => {
-                    info!(
-                        "this node is cluster.founder, but cannot create the cluster yet: {reason}"
-                    );
-                    notified = reason;
-                }
-                Err(_) => {}
+        while is_founder
+            && let Err(reason) =
+                self.bootstrap(self.check_no_cluster_exists(credentials, false)).await
+        {
+            if reason != notified {
+                info!("this node is cluster.founder, but cannot create the cluster yet: {reason}");
+                notified = reason;
             }
             sleep(RETRY_DELAY).await;
         }
+        pending().await
     }
 
     /// Checks that no peer belongs to a cluster, and returns the errors of unreachable peers. Unreachable peers are an

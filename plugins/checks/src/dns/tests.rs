@@ -98,7 +98,10 @@ async fn values_are_normalized_before_comparison() {
         ResponseCode::NoError,
         vec![
             record("shop.example.", RData::MX(MX::new(10, name("Mail.example.")))),
-            record("shop.example.", RData::TXT(TXT::new(texts))),
+            record(
+                "shop.example.",
+                RData::TXT(TXT::try_new(texts.into_iter().map(String::into_bytes)).unwrap()),
+            ),
         ],
     )
     .await;

@@ -4,11 +4,13 @@
 
 use aws_lc_rs::rsa::{OAEP_SHA1_MGF1SHA1, OaepPublicEncryptingKey, PublicEncryptingKey};
 use mysql_common::{
+    auth::plugins::{
+        caching_sha2_password::scramble_sha256, mysql_native_password::scramble_native,
+    },
     constants::{CapabilityFlags as Flags, UTF8MB4_GENERAL_CI},
     io::ParseBuf,
     packets::{AuthPlugin, AuthSwitchRequest, HandshakePacket, HandshakeResponse, SslRequest},
     proto::MySerialize,
-    scramble::{scramble_native, scramble_sha256},
 };
 use rustls::pki_types::{SubjectPublicKeyInfoDer, pem::PemObject};
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -145,6 +147,7 @@ impl Login<'_> {
                 Ok(scramble_native(nonce, password).map(Vec::from).unwrap_or_default())
             }
             b"caching_sha2_password" => {
+                let nonce = nonce.first_chunk().ok_or(Error::Protocol)?;
                 Ok(scramble_sha256(nonce, password).map(Vec::from).unwrap_or_default())
             }
             b"sha256_password" => Ok(self.password_or(SHA256_KEY_REQUEST)),

@@ -81,7 +81,7 @@ impl Checkpoints {
     /// Moves to an offset, and returns the position to store in the cursor.
     pub(crate) fn advance(&mut self, offset: Offset) -> SinkPosition {
         self.offset = offset;
-        let bytes = postcard::to_allocvec(self).ok();
+        let bytes = postcard::to_vec(self).ok();
         SinkPosition { offset, position: bytes.map(|bytes| STANDARD.encode(bytes)) }
     }
 

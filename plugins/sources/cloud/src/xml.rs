@@ -72,7 +72,7 @@ fn walk(
     loop {
         let unread = reader.get_ref().len();
         match reader.read_event().map_err(CallError::invalid_response)? {
-            Event::Start(tag) if !has_root && tag.name().as_ref() != root.as_bytes() => {
+            Event::Start(tag) if !has_root && tag.name().as_ref() != root => {
                 return Err(CallError::invalid_response(format!("the root element is not {root}")));
             }
             Event::Start(_) if !has_root => has_root = true,
@@ -81,7 +81,7 @@ fn walk(
             }
             Event::Start(tag) => {
                 path.push(b'/');
-                path.extend_from_slice(tag.name().as_ref());
+                path.extend_from_slice(tag.name().as_ref().as_bytes());
                 after_start = reader.get_ref();
             }
             Event::End(_) if path.is_empty() => return Ok(()),

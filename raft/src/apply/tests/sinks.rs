@@ -107,7 +107,7 @@ fn legacy_cursor_commands_move_forward_only() {
 #[test]
 fn a_legacy_cursor_without_a_session_is_migrated() {
     let stored = |position: &str| {
-        let bytes = postcard::to_allocvec(&(4_u64, Offset(7), position)).unwrap();
+        let bytes = postcard::to_vec(&(4_u64, Offset(7), position)).unwrap();
         SinkCursor::migrate(1, &bytes).unwrap()
     };
     let (epoch, session, offset) = (4, 0, Offset(7));

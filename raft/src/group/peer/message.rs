@@ -139,10 +139,9 @@ pub(crate) enum DecodeError {
 }
 
 pub(crate) fn encode<M: Serialize>(message: &M, size_hint: usize) -> Vec<u8> {
-    let mut start = Vec::with_capacity(size_hint + 64);
-    start.extend([VERSION, 0, 0, 0, 0]);
-    let mut bytes =
-        postcard::to_extend(message, start).expect("messages are plain data of known length");
+    let mut bytes = Vec::with_capacity(size_hint + 64);
+    bytes.extend([VERSION, 0, 0, 0, 0]);
+    postcard::to_extend(message, &mut bytes).expect("messages are plain data of known length");
     let length = u32::try_from(bytes.len() - HEADER_BYTES).expect("messages are far below 4 GiB");
     bytes[1..HEADER_BYTES].copy_from_slice(&length.to_le_bytes());
     bytes

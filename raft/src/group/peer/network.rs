@@ -10,7 +10,7 @@ use openraft::{
     impls::{BasicNode, Vote},
     network::{Backoff, RPCOption, RaftNetworkV2},
     raft::{
-        AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderError,
+        AppendEntriesRequest, AppendError, AppendResult, SnapshotResponse, TransferLeaderError,
         TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
     },
 };
@@ -212,7 +212,7 @@ impl Peer {
         let ballot = Ballot {
             vote: (&request.vote).into(),
             last: request.last_log_id.map(Into::into),
-            transfer: request.leadership_transfer,
+            transfer: request.leadership_transfer_from.is_some(),
         };
         // A late vote still counts, and waiting for it blocks nothing.
         match self.request_timed(&kind(ballot), Factor::MAX).await? {
@@ -233,7 +233,7 @@ const SNAPSHOT_BACKOFF: model::Backoff =
 impl RaftNetworkV2<TypeConfig> for Peer {
     type SnapshotData = SnapshotBytes;
 
-    /// Backs off between snapshot attempts. openraft (0.10.0-alpha.37) serialises the whole group before each attempt,
+    /// Backs off between snapshot attempts. openraft (0.10.2) serialises the whole group before each attempt,
     /// and the group applies nothing meanwhile.
     fn backoff(&self) -> Option<Backoff> {
         let mut backoff = SNAPSHOT_BACKOFF;
@@ -244,19 +244,18 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         &mut self,
         request: AppendEntriesRequest<TypeConfig>,
         _option: RPCOption,
-    ) -> Result<AppendEntriesResponse<TypeConfig>, RPCError<TypeConfig>> {
+    ) -> Result<AppendResult<TypeConfig>, RPCError<TypeConfig>> {
         if self.gate.is_closed() {
             return Err(
                 Unreachable::new(&AnyError::error("this node's own disk is stalled")).into()
             );
         }
-        let all = request.entries.len();
         let (entries, size) = take_batch(request.entries.iter().map(LogEntry::from));
-        let sent = entries.last().map(|entry| entry.id).or(request.prev_log_id.map(Into::into));
-        let cut = (entries.len() < all).then(|| entries.last().map(|entry| entry.id)).flatten();
+        let previous = request.prev_log_id.map(StoredLogId::from);
+        let sent = entries.last().map(|entry| entry.id).or(previous);
         let append = Append {
             vote: (&request.vote).into(),
-            previous: request.prev_log_id.map(Into::into),
+            previous,
             entries,
             committed: request.leader_commit.map(Into::into),
             quorum_age_ms: self.gate.quorum_age_ms(),
@@ -270,16 +269,17 @@ impl RaftNetworkV2<TypeConfig> for Peer {
             self.request(&append, self.slowdown.scale(DISK_TIMEOUT) + outgoing_snapshots).await?
         };
         match response {
-            Response::Appended(Appended::All) => Ok(cut
-                .map_or(AppendEntriesResponse::Success, |last: StoredLogId| {
-                    AppendEntriesResponse::PartialSuccess(Some(last.into()))
-                })),
-            Response::Appended(Appended::UpTo(last)) if is_part(last, sent) => {
-                Ok(AppendEntriesResponse::PartialSuccess(last.map(Into::into)))
+            Response::Appended(Appended::All) => Ok(Ok(sent.map(Into::into))),
+            Response::Appended(Appended::UpTo(last))
+                if is_part(previous, last) && is_part(last, sent) =>
+            {
+                Ok(Ok(last.map(Into::into)))
             }
-            Response::Appended(Appended::Conflict) => Ok(AppendEntriesResponse::Conflict),
+            Response::Appended(Appended::Conflict) if let Some(log_id) = request.prev_log_id => {
+                Ok(Err(AppendError::Conflict { log_id, hint: None }))
+            }
             Response::Appended(Appended::HigherVote(vote)) => {
-                Ok(AppendEntriesResponse::HigherVote(self.checked_vote(vote, &request.vote)?))
+                Ok(Err(AppendError::HigherVote(self.checked_vote(vote, &request.vote)?)))
             }
             other => Err(self.unexpected_response(&other).into()),
         }

@@ -5,8 +5,8 @@ use std::time::Duration;
 use model::NodeId;
 use openraft::{
     raft::{
-        AppendEntriesRequest, AppendEntriesResponse, TransferLeaderError, TransferLeaderRequest,
-        VoteRequest, VoteResponse,
+        AppendEntriesRequest, AppendError, TransferLeaderError, TransferLeaderRequest, VoteRequest,
+        VoteResponse,
     },
     type_config::async_runtime::watch::WatchReceiver,
 };
@@ -110,8 +110,9 @@ impl Group {
             let response = self.raft.pre_vote(ballot.into()).await.map_err(|e| e.to_string())?;
             return Ok(voted(&VoteResponse { vote_granted: false, ..response }));
         }
-        // The flag makes openraft ignore its own, longer lease.
-        let request = VoteRequest { leadership_transfer: true, ..ballot.into() };
+        // openraft ignores its own, longer lease for a transfer from the leader that it follows.
+        let ours = self.raft.server_metrics().borrow_watched().vote;
+        let request = VoteRequest { leadership_transfer_from: Some(ours), ..ballot.into() };
         let response = self.raft.vote(request).await.map_err(|e| e.to_string())?;
         if response.vote_granted {
             self.election_timer.on_vote();
@@ -167,18 +168,26 @@ impl Group {
                 .on_leader_message(NodeId(append.vote.node), Factor::from_percent(append.slowdown));
         }
         let response = self.raft.append_entries(request).await.map_err(|e| e.to_string())?;
-        if matches!(
-            response,
-            AppendEntriesResponse::Success | AppendEntriesResponse::PartialSuccess(_)
-        ) {
+        if response.is_ok() {
+            self.wait_for_own_disk().await;
             self.contact.lock().on_leader_message(committed, self.replica.revision().0, unheard);
         }
         Ok(Response::Appended(match response {
-            AppendEntriesResponse::Success => Appended::All,
-            AppendEntriesResponse::PartialSuccess(last) => Appended::UpTo(last.map(Into::into)),
-            AppendEntriesResponse::Conflict => Appended::Conflict,
-            AppendEntriesResponse::HigherVote(vote) => Appended::HigherVote((&vote).into()),
+            Ok(_) => Appended::All,
+            Err(AppendError::Conflict { .. }) => Appended::Conflict,
+            Err(AppendError::HigherVote(vote)) => Appended::HigherVote((&vote).into()),
         }))
+    }
+
+    /// Waits until the entries received so far are durable. openraft (0.10.2) responds to a heartbeat without them, but
+    /// the leader concludes from the response that this replica can commit, and from its delay how slow the replica is.
+    async fn wait_for_own_disk(&self) {
+        let received = self.log.last();
+        // Another leader may truncate the log meanwhile.
+        let is_durable = || self.log.durable() >= received.min(self.log.last());
+        if !is_durable() {
+            let _ = self.raft.watch_log_progress().wait_until(|_| is_durable()).await;
+        }
     }
 
     async fn snapshot_chunk(&self, chunk: SnapshotChunk) -> Result<Response, String> {
@@ -262,11 +271,7 @@ impl Group {
 
 impl From<Ballot> for VoteRequest<TypeConfig> {
     fn from(ballot: Ballot) -> Self {
-        Self {
-            vote: ballot.vote.into(),
-            last_log_id: ballot.last.map(Into::into),
-            leadership_transfer: ballot.transfer,
-        }
+        Self::new(ballot.vote.into(), ballot.last.map(Into::into))
     }
 }
 

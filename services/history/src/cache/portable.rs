@@ -44,7 +44,7 @@ impl Evaluator<'_> {
         }
         let (range, annotations) = ((steps.start, steps.end), annotations.clone());
         let portable = Portable { range, settled, digest, annotations, samples: pack(series) };
-        let bytes = postcard::to_stdvec(&portable).ok()?;
+        let bytes = postcard::to_vec(&portable).ok()?;
         Some(STANDARD.encode([&checksum(name, &bytes)[..], &bytes].concat()))
     }
 

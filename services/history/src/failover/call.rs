@@ -43,8 +43,7 @@ async fn serve<R: Outbound>(
     let request = R::resolve(&shared, reference).filter(|request| request.server().is_some());
     let request = request.ok_or("the server is not in this node's configuration")?;
     let outcome = request.send(&shared).await;
-    let size =
-        postcard::experimental::serialized_size(&outcome).map_err(|error| error.to_string())?;
+    let size = postcard::serialized_size(&outcome).map_err(|error| error.to_string())?;
     if size > MAX_RESPONSE_BYTES {
         return Err(endpoint::too_long(MAX_RESPONSE_BYTES));
     }

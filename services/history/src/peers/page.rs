@@ -49,7 +49,7 @@ mod tests {
 
         let sample = shot(HealthStatus::Unknown, Metrics::default().with("load", 2.0));
         page.entries[1].1.late.push((WallTime(5), sample));
-        let sent = postcard::to_stdvec(&JournalRange::Page(page.clone())).unwrap();
+        let sent = postcard::to_vec(&JournalRange::Page(page.clone())).unwrap();
         assert!(sent.starts_with(&RELEASED));
         let Ok(JournalRange::Page(received)) = schema_evolution::read(&sent) else { panic!() };
         assert_eq!(received.entries, page.entries);

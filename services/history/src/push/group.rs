@@ -57,7 +57,7 @@ impl Group {
     }
 
     pub(super) fn record_name(&self) -> String {
-        let pairs = postcard::to_stdvec(&self.key.iter().collect::<Vec<_>>());
+        let pairs = postcard::to_vec(&self.key.iter().collect::<Vec<_>>());
         format!("{:032x}", xxh3_128(&pairs.expect("labels are plain data")))
     }
 

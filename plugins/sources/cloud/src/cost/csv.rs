@@ -67,9 +67,8 @@ fn header(bytes: &mut Box<dyn BufRead + '_>) -> Result<Option<Layout>, CallError
             CallError::from_error(ErrorClass::Transient, "cannot be read", &error)
         })?;
         has_text |= !line.trim_ascii().is_empty();
-        let layouts = [b',', b';', b'\t', b'|']
-            .into_iter()
-            .filter_map(|separator| layout(&line, separator, lines));
+        let layouts =
+            b",;\t|".iter().copied().filter_map(|separator| layout(&line, separator, lines));
         if let Some(layout) = layouts
             .max_by_key(|layout| layout.indexes.iter().flatten().count())
             .filter(|layout| layout.indexes[0].is_some())

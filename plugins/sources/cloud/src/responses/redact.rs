@@ -115,13 +115,13 @@ impl Pseudonyms {
             match reader.read_event().ok()? {
                 Event::Start(_) if path.len() >= MAX_XML_DEPTH => return None,
                 Event::Start(tag) => {
-                    let name = String::from_utf8_lossy(tag.name().as_ref()).into_owned();
+                    let name = tag.name().into_inner();
                     redacted.push_str(&format!("<{name}>"));
                     path.push(name.to_lowercase());
                     after_start = Some(*reader.get_ref());
                 }
                 Event::Empty(tag) => {
-                    let name = String::from_utf8_lossy(tag.name().as_ref()).into_owned();
+                    let name = tag.name().into_inner();
                     redacted.push_str(&format!("<{name}/>"));
                     after_start = None;
                 }
@@ -131,7 +131,7 @@ impl Pseudonyms {
                         let text = self.text(&unescape(content).ok()?, &path);
                         redacted.push_str(&escape(text.as_str()));
                     }
-                    let name = String::from_utf8_lossy(tag.name().as_ref()).into_owned();
+                    let name = tag.name().into_inner();
                     redacted.push_str(&format!("</{name}>"));
                     path.pop();
                     if path.is_empty() {

@@ -73,7 +73,9 @@ pub(super) fn proxy_for(
 ) -> Result<Option<Intercept>, String> {
     if let Some(url) = configured {
         let invalid = "the kubeconfig's `proxy-url` is not an http, https or socks5 URL";
-        return Ok(Some(Matcher::builder().all(url).build().intercept(server).ok_or(invalid)?));
+        return Ok(Some(
+            Matcher::builder().all(url).build_lossy().intercept(server).ok_or(invalid)?,
+        ));
     }
     let variable = |name: &str| {
         let mut values = [env::var(name), env::var(name.to_lowercase())].into_iter().flatten();
@@ -81,7 +83,7 @@ pub(super) fn proxy_for(
     };
     let direct = format!("localhost,127.0.0.0/8,::1,{}", variable("NO_PROXY"));
     let matcher = Matcher::builder().http(variable("HTTP_PROXY")).https(variable("HTTPS_PROXY"));
-    Ok(matcher.no(direct).build().intercept(server))
+    Ok(matcher.no(direct).build_lossy().intercept(server))
 }
 
 impl Connector {

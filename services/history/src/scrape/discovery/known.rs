@@ -41,8 +41,7 @@ impl KnownTargets {
 pub(crate) fn register(shared: &Arc<Shared>) {
     let handler = |shared: Arc<Shared>, reference: Reference, _| async move {
         let targets = shared.targets.discovered.get(reference);
-        let size =
-            postcard::experimental::serialized_size(&targets).map_err(|error| error.to_string())?;
+        let size = postcard::serialized_size(&targets).map_err(|error| error.to_string())?;
         if size > MAX_RESPONSE_BYTES {
             return Err(endpoint::too_long(MAX_RESPONSE_BYTES));
         }
