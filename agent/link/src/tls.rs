@@ -55,7 +55,8 @@ impl ServerIdentity {
     /// # Errors
     /// The cryptographic library fails.
     pub fn generate() -> Result<Self, String> {
-        let key = rcgen::KeyPair::generate().map_err(|error| error.to_string())?;
+        let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)
+            .map_err(|error| error.to_string())?;
         Self::from_pkcs8(key.serialize_der()).map_err(|error| error.to_string())
     }
 

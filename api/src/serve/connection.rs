@@ -5,8 +5,15 @@ use std::{
     time::Duration,
 };
 
-use axum::{Router, http::Request};
-use futures_util::TryFutureExt;
+use axum::{
+    Router,
+    http::{Request, StatusCode, header::CONNECTION},
+    response::IntoResponse,
+};
+use futures_util::{
+    TryFutureExt,
+    future::{Either, ok},
+};
 use hyper::{
     body::Incoming,
     service::{Service, service_fn},
@@ -81,7 +88,14 @@ impl Connection {
             let throttle = Throttle::default();
             request.extensions_mut().insert(from);
             request.extensions_mut().insert(throttle.clone());
-            let response = router.call(request).map_ok(|response| response.map(ChunkedBody::of));
+            // hyper applies its limit only to an incomplete head, and may read past it.
+            let response = if head_bytes(&request) > MAX_BUFFERED {
+                let status = StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE;
+                Either::Left(ok((status, [(CONNECTION, "close")]).into_response()))
+            } else {
+                Either::Right(router.call(request))
+            };
+            let response = response.map_ok(|response| response.map(ChunkedBody::of));
             async move {
                 let response = response.await;
                 throttle.delay().await;
@@ -104,6 +118,13 @@ impl Connection {
             tracing::debug!(%error, "a connection failed");
         }
     }
+}
+
+/// Returns the size of a request's target and headers, without separators.
+fn head_bytes<B>(request: &Request<B>) -> usize {
+    let target = request.uri().path_and_query().map_or(0, |target| target.as_str().len());
+    let headers = request.headers().iter().map(|(name, value)| name.as_str().len() + value.len());
+    target + headers.sum::<usize>()
 }
 
 /// Drives a connection to completion. Returns `None` if it is closed forcibly.

@@ -14,8 +14,12 @@ pub(crate) struct InOrder;
 /// The sending side. Dropping it wakes all waiting receivers.
 pub(crate) struct Sender<T> {
     values: watch::Sender<T>,
-    waiting: Arc<Notify>,
+    /// Dropped after `values`, so that a receiver on another thread finds the channel closed.
+    waiting: WakeOnDrop,
 }
+
+#[derive(Clone)]
+struct WakeOnDrop(Arc<Notify>);
 
 /// The receiving side.
 pub(crate) struct Receiver<T> {
@@ -25,7 +29,7 @@ pub(crate) struct Receiver<T> {
 
 impl<T> Clone for Sender<T> {
     fn clone(&self) -> Self {
-        Self { values: self.values.clone(), waiting: Arc::clone(&self.waiting) }
+        Self { values: self.values.clone(), waiting: self.waiting.clone() }
     }
 }
 
@@ -35,10 +39,9 @@ impl<T> Clone for Receiver<T> {
     }
 }
 
-impl<T> Drop for Sender<T> {
+impl Drop for WakeOnDrop {
     fn drop(&mut self) {
-        // The receivers run only after this sender has been dropped.
-        self.waiting.notify_waiters();
+        self.0.notify_waiters();
     }
 }
 
@@ -50,7 +53,7 @@ impl Watch for InOrder {
     fn channel<T: OptionalSend + OptionalSync>(init: T) -> (Sender<T>, Receiver<T>) {
         let (sender, receiver) = watch::channel(init);
         let waiting = Arc::new(Notify::new());
-        let sender = Sender { values: sender, waiting: Arc::clone(&waiting) };
+        let sender = Sender { values: sender, waiting: WakeOnDrop(Arc::clone(&waiting)) };
         (sender, Receiver { values: receiver, waiting })
     }
 }
@@ -58,14 +61,14 @@ impl Watch for InOrder {
 impl<T: OptionalSend + OptionalSync> WatchSender<InOrder, T> for Sender<T> {
     fn send(&self, value: T) -> Result<(), SendError<T>> {
         self.values.send(value).map_err(|rejected| SendError(rejected.0))?;
-        self.waiting.notify_waiters();
+        self.waiting.0.notify_waiters();
         Ok(())
     }
 
     fn send_if_modified<F: FnOnce(&mut T) -> bool>(&self, modify: F) -> bool {
         let modified = self.values.send_if_modified(modify);
         if modified {
-            self.waiting.notify_waiters();
+            self.waiting.0.notify_waiters();
         }
         modified
     }
@@ -75,7 +78,7 @@ impl<T: OptionalSend + OptionalSync> WatchSender<InOrder, T> for Sender<T> {
     }
 
     fn subscribe(&self) -> Receiver<T> {
-        Receiver { values: self.values.subscribe(), waiting: Arc::clone(&self.waiting) }
+        Receiver { values: self.values.subscribe(), waiting: Arc::clone(&self.waiting.0) }
     }
 }
 

@@ -7,7 +7,7 @@ use std::{
 
 use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD};
 use jsonwebtoken::{Algorithm, EncodingKey, crypto::sign, jwk::Jwk};
-use rcgen::{KeyPair, PKCS_RSA_SHA256, RsaKeySize};
+use rcgen::{KeyPair, PKCS_ECDSA_P256_SHA256, PKCS_RSA_SHA256, RsaKeySize};
 use serde_json::{Value, json};
 
 /// Offset of the key within PKCS #8, for 2048-bit RSA keys.
@@ -28,7 +28,8 @@ pub(crate) struct Signer {
 
 impl Signer {
     pub(crate) fn new(name: &'static str) -> Self {
-        let key = EncodingKey::from_ec_der(&KeyPair::generate().unwrap().serialize_der());
+        let pair = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).unwrap();
+        let key = EncodingKey::from_ec_der(&pair.serialize_der());
         Self { name, key, algorithm: Algorithm::ES256 }
     }
 

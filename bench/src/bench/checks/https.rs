@@ -31,9 +31,10 @@ pub(super) struct HttpsTarget {
 
 impl HttpsTarget {
     pub(super) async fn start() -> Result<Self> {
-        let root = CertifiedIssuer::self_signed(authority("root"), KeyPair::generate()?)?;
-        let issuer = CertifiedIssuer::signed_by(authority("issuer"), KeyPair::generate()?, &root)?;
-        let key = KeyPair::generate()?;
+        let new_key = || KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256);
+        let root = CertifiedIssuer::self_signed(authority("root"), new_key()?)?;
+        let issuer = CertifiedIssuer::signed_by(authority("issuer"), new_key()?, &root)?;
+        let key = new_key()?;
         let leaf = CertificateParams::new(["127.0.0.1".to_owned()])?.signed_by(&key, &issuer)?;
         let roots = tempfile::tempdir()?;
         std::fs::write(roots.path().join(ROOT_FILE), root.pem())?;
