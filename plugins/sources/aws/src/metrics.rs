@@ -173,7 +173,7 @@ fn service_stat(series: &ServiceSeries) -> MetricStatBuilder {
 
 #[cfg(test)]
 mod tests {
-    use cloud::testing::{Server, caller, metric_query};
+    use cloud::testing::{MockResponse, Server, caller, metric_query};
 
     use super::*;
     use crate::{
@@ -199,6 +199,19 @@ mod tests {
             assert_eq!(failure.cause, ErrorClass::NoCredentials, "{failure}");
         });
         futures_util::future::join_all(tried).await;
+    }
+
+    #[tokio::test]
+    async fn an_error_in_cbor_keeps_its_code_and_message() {
+        let body = b"\xa2\x66__type\x6cAccessDenied\x67message\x68not here";
+        let response = MockResponse::binary(400, body).with("smithy-protocol", "rpc-v2-cbor");
+        let server = Server::start(move |_| response.clone()).await;
+        let aws = aws(&server, Vec::new());
+        let query = metric_query("instance", &["i-1"], METRIC_MAPPINGS[0].series);
+        let failure =
+            measure(&aws.session, &caller(ACCOUNT, "eu-west-1"), &query).await.unwrap_err();
+        assert_eq!(failure.cause, ErrorClass::Denied, "{failure}");
+        assert!(failure.to_string().contains("AccessDenied: not here"), "{failure}");
     }
 
     #[test]

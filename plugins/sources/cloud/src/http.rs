@@ -133,7 +133,12 @@ impl Http {
                 )
             })?;
         if status >= 400 {
-            reply.body = redactor.redact(&String::from_utf8_lossy(&reply.body)).into_bytes();
+            let text = String::from_utf8_lossy(&reply.body);
+            let redacted = redactor.redact(&text);
+            // CloudWatch's errors are CBOR, which the conversion to text destroys.
+            if redacted != text {
+                reply.body = redacted.into_bytes();
+            }
         }
         if let Some((recorder, url)) = recording {
             recorder.add(&url, status, &reply.body);

@@ -44,7 +44,7 @@ pub struct Request {
 pub struct MockResponse {
     status: u16,
     headers: Vec<(&'static str, String)>,
-    body: String,
+    body: Vec<u8>,
 }
 
 impl Request {
@@ -58,7 +58,13 @@ impl Request {
 impl MockResponse {
     /// Creates a response.
     pub fn new(status: u16, body: impl std::fmt::Display) -> Self {
-        Self { status, headers: Vec::new(), body: body.to_string() }
+        Self::binary(status, body.to_string().as_bytes())
+    }
+
+    /// Creates a response whose body is not text.
+    #[must_use]
+    pub fn binary(status: u16, body: &[u8]) -> Self {
+        Self { status, headers: Vec::new(), body: body.to_vec() }
     }
 
     /// Adds a header.
@@ -77,8 +83,9 @@ impl Server {
             .parse()
             .expect("a URL");
         let answer = Arc::new(answer);
-        let router =
-            Router::new().fallback(async move |uri: Uri, headers: HeaderMap, body: String| {
+        let router = Router::new().fallback(
+            async move |uri: Uri, headers: HeaderMap, body: axum::body::Bytes| {
+                let body = String::from_utf8_lossy(&body).into_owned();
                 let pairs = url::form_urlencoded::parse(uri.query().unwrap_or_default().as_bytes());
                 let query = pairs.map(|(name, value)| format!("{name}={value}&")).collect();
                 let answer = answer(&Request { path: uri.path().to_owned(), query, body, headers });
@@ -87,8 +94,11 @@ impl Server {
                     .headers
                     .iter()
                     .fold(response, |response, (name, value)| response.header(*name, value));
-                response.body(answer.body).expect("the mock response is valid")
-            });
+                response
+                    .body(axum::body::Body::from(answer.body))
+                    .expect("the mock response is valid")
+            },
+        );
         let serving = tokio::spawn(async {
             axum::serve(listener, router).await.expect("the mock server runs");
         });
