@@ -90,7 +90,7 @@ impl Configuration {
         broken.into_iter().take(reference::MAX_REPORTED).collect()
     }
 
-    /// Like [`Self::broken_references`], for a change to resources alone.
+    /// Like `broken_references`, for a change to resources alone.
     ///
     /// # Errors
     /// The node is stopping.

@@ -1,7 +1,7 @@
 //! The paging simulation: seeded histories of a small world on a virtual clock, without sockets or consensus.
 //!
-//! [`operation`]s change the [`world`]. The [`monitor`] checks it, and runs the product's own code for blame, health,
-//! alerts and dispatch. The [`judge`] compares the messages that arrive with the world.
+//! `operation`s change the `world`. The `monitor` checks it, and runs the product's own code for blame, health,
+//! alerts and dispatch. The `judge` compares the messages that arrive with the world.
 //!
 //! Invariant: only the monitor uses the product's crates.
 
