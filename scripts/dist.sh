@@ -35,5 +35,16 @@ provide_binaries() {
 # Prints the shared libraries that a binary names.
 needed_libraries() { objdump -p "$1" | awk '$1 == "NEEDED" { print $2 }'; }
 
+# Prints "NAME PATH" for each shared library that a binary loads. Debian's are preferred to others of the same name,
+# such as those of a newer GCC, unless they are too old.
+linked_libraries() {
+    local listing
+    # ldd fails for a static binary.
+    listing=$(LD_LIBRARY_PATH=/usr/lib/$machine-linux-gnu${LD_LIBRARY_PATH:+:$LD_LIBRARY_PATH} ldd "$1" 2>&1) || true
+    [[ $listing != *"not found"* ]] || listing=$(ldd "$1" 2>&1) || true
+    [[ $listing != *"not found"* ]] || die "$1 cannot start: $(grep 'not found' <<<"$listing")"
+    awk '$2 == "=>" { print $1, $3 } $2 != "=>" && $1 ~ /^\// { print $1, $1 }' <<<"$listing"
+}
+
 # Prints the symbol versions that a binary needs, such as GLIBC_2.28, in ascending order.
 needed_versions() { objdump -p "$1" | awk '$1 ~ /^0x/ && $2 ~ /^0x/ && NF == 4 { print $4 }' | sort -uV; }

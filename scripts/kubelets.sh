@@ -1,6 +1,6 @@
 # Runs a Kubernetes cluster with one node in each of three regions. Each node has a containerd, a kubelet and the pod
 # network 10.244.N.0/24. deploy-demo sources this after demo.sh, inside its namespaces.
-# shellcheck shell=bash disable=SC2154 # base_dir and group_name are set by the caller
+# shellcheck shell=bash disable=SC2154 # base_dir, group_name and version are set by the caller
 
 regions=([1]=eu [2]=us [3]=ap)
 kubelets=()
@@ -66,6 +66,13 @@ pause_image() {
     tar -cf "$base_dir/pause.tar" -C "$base_dir/pause" manifest.json config.json layer.tar
 }
 
+# Arguments: the image's directory in $DEMO_IMAGES, its tags.
+import_image() {
+    local name=docker.io/library/bellwether tag
+    ctr images import "$DEMO_IMAGES/$1/bellwether.tar" >/dev/null
+    for tag in "${@:2}"; do ctr images tag "$name:$version" "$name:$tag" >/dev/null; done
+}
+
 start_containerd() {
     local n=$1 node_dir=$base_dir/machine-$1
     export CONTAINERD_ADDRESS=/run/containerd-$n/containerd.sock
@@ -91,10 +98,9 @@ END
     start "containerd-$n" containerd --config "$node_dir/containerd.toml"
     wait_until 30 "containerd to start" ctr version
     ctr images import "$base_dir/pause.tar" >/dev/null
-    ctr images import "$DEMO_IMAGES/old.tar" >/dev/null
-    ctr images import "$DEMO_IMAGES/current.tar" >/dev/null
+    import_image old old
     # A second tag for the same image simulates an upgrade.
-    ctr images tag docker.io/library/bellwether:current docker.io/library/bellwether:next >/dev/null
+    import_image current current next
 }
 
 start_kubelet() {
