@@ -77,6 +77,15 @@ pub(crate) struct Cluster {
     founder: JoinAssignment,
 }
 
+impl Drop for Cluster {
+    /// The network and its nodes refer to each other, so a long run would retain every history.
+    fn drop(&mut self) {
+        for node in self.all() {
+            self.net.leave(node);
+        }
+    }
+}
+
 impl Cluster {
     /// Starts a cluster. The first node bootstraps it and leads all groups; all nodes are voters of all groups.
     pub(crate) async fn of(nodes: &[NodeId], shards: u32) -> Self {
