@@ -66,7 +66,7 @@ pause_image() {
     tar -cf "$base_dir/pause.tar" -C "$base_dir/pause" manifest.json config.json layer.tar
 }
 
-# Arguments: the image's directory in $DEMO_IMAGES, its tags.
+# Imports an image into the current containerd, and tags it. Arguments: its directory in $DEMO_IMAGES, the tags.
 import_image() {
     local name=docker.io/library/bellwether tag
     ctr images import "$DEMO_IMAGES/$1/bellwether.tar" >/dev/null
