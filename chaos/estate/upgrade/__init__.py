@@ -34,7 +34,7 @@ PAGED = ["acknowledged", "ignored", "payments"]
 # Named after the number of upgraded nodes, and the version that leads `meta` and so sends the notifications.
 PHASES = ["1-new", "0-old", "1-old", "2-new", "2-old", "3-new"]
 # The keys of each view whose change CHANGELOG.md announces.
-CHANGES = {"incidents": "not_notified", "windows": "version"}
+CHANGES = {"incidents": "not_notified"}
 
 
 class Upgrade:
@@ -181,9 +181,6 @@ class Upgrade:
         self.phase("2-old")
         self.restart("n3", self.new)
         self.cluster.binary = self.new
-        # As the changelog advises. The window would now cover the agents too, and mute the checks that they run.
-        edit = partial(self.cluster.cli, "maintenance", "edit", "hosts", "--set", "machine=false")
-        wait_until("the window to be limited to its hosts", lambda: edit() is not None)
         self.phase("3-new")
         self.repair(self.open + related)
 
@@ -250,8 +247,7 @@ class Upgrade:
     def restore_old(self) -> None:
         """Goes back to 0.4.0 with its backup, and then restores that with the new version."""
         self.cluster.write(self.company.config)
-        # The backup's window again covers the machines of its hosts.
-        changes = [CHANGES, restore.ACKNOWLEDGEMENTS, {"windows": "covers"}]
+        changes = [CHANGES, restore.ACKNOWLEDGEMENTS]
         steps = [("downgrade", self.old, []), ("restore of a backup of 0.4.0", self.new, changes)]
         for step, binary, changed in steps:
             for agent in self.agents:

@@ -151,6 +151,20 @@ pub(super) fn advance(
     store(context, name, entry)
 }
 
+/// `meta`: gives the existing windows `machine: false`, so that an upgrade does not mute more than their authors chose.
+///
+/// Their versions stay. The shards need no new copies, because views are derived only from those of `meta`.
+pub(super) fn limit_to_own_resources(context: &mut Context<'_>) {
+    for (name, mut held) in context.state.meta_maintenance.clone() {
+        let Some(window) = held.window.as_mut().filter(|window| window.covers_machines()) else {
+            continue;
+        };
+        window.reach.skips_views = true;
+        context.put(context.keys.text(Kind::Maintenance, &name), &held);
+        context.state.meta_maintenance.insert(name, held);
+    }
+}
+
 /// Evicts the oldest ended or deleted window from `meta`. Returns false if there is none.
 fn evict_from_meta(context: &mut Context<'_>) -> bool {
     let wall = context.confirmed_wall();

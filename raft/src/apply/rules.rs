@@ -4,9 +4,9 @@
 
 use std::sync::Arc;
 
-use model::health::PUSH_RULES;
+use model::{health::PUSH_RULES, machine::MACHINE_RULES};
 
-use super::{Context, clock, uptime};
+use super::{Context, clock, maintenance, uptime};
 use crate::{
     command::Reply,
     state::{ALERTING_RULES, CLOCK_RULES},
@@ -29,6 +29,9 @@ pub(super) fn raise(context: &mut Context<'_>, version: u32) -> Reply {
     }
     if context.rules() < CLOCK_RULES && version >= CLOCK_RULES {
         clock::start(context);
+    }
+    if context.rules() < MACHINE_RULES && version >= MACHINE_RULES {
+        maintenance::limit_to_own_resources(context);
     }
     context.state.head.rules_version = version;
     let all: Vec<_> = context.state.resources.values().cloned().collect();

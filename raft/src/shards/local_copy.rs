@@ -44,7 +44,7 @@ impl Shards {
             state.follow(&groups.group(shard).replica.state.read(), wall);
             state.apply(wall, Command::Tick);
             for (name, window) in missing {
-                let views = self.view_commands(shard, &name, &window);
+                let views = self.view_commands(shard, &name, window.version);
                 state.apply(wall, adoption(name, window));
                 views.into_iter().for_each(|command| state.apply(wall, command));
             }

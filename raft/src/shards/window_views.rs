@@ -151,7 +151,7 @@ impl Shards {
         let state = self.groups().meta().replica.state.read();
         let mut found = Vec::new();
         for (name, held) in &state.meta_maintenance {
-            if covers_machines(held) && !held.is_over(now) {
+            if covers_machines(&state, held) && !held.is_over(now) {
                 found.push((name.clone(), held.version));
             }
         }
@@ -179,7 +179,7 @@ impl Shards {
 
     fn window_with_machines(&self, name: &str) -> Option<MetaMaintenance> {
         let state = self.groups().meta().replica.state.read();
-        state.meta_maintenance.get(name).filter(|held| covers_machines(held)).cloned()
+        state.meta_maintenance.get(name).filter(|held| covers_machines(&state, held)).cloned()
     }
 
     fn derive(&self, held: &MetaMaintenance, machines: &Machines) -> Derived {
@@ -231,22 +231,19 @@ impl Shards {
     }
 
     /// Returns the commands that add a window's views to the local copy of a shard, which has only just adopted it.
-    pub(super) fn view_commands(
-        &self,
-        shard: ShardId,
-        name: &str,
-        held: &MetaMaintenance,
-    ) -> Vec<Command> {
-        if !covers_machines(held) || self.rules_version() < MACHINE_RULES {
+    pub(super) fn view_commands(&self, shard: ShardId, name: &str, version: u64) -> Vec<Command> {
+        let Some(held) = self.window_with_machines(name).filter(|it| it.version == version) else {
             return Vec::new();
-        }
-        let changes = self.derive(held, &self.machines()).additions(name, shard);
+        };
+        let changes = self.derive(&held, &self.machines()).additions(name, shard);
         changes.into_iter().map(|change| Command::CoverViews(Box::new(change))).collect()
     }
 }
 
-fn covers_machines(held: &MetaMaintenance) -> bool {
-    held.window.as_ref().is_some_and(|window| window.covers_machines())
+/// A shard can have the newer rules before `meta`, whose upgrade limits the existing windows to their own resources.
+fn covers_machines(meta: &State, held: &MetaMaintenance) -> bool {
+    meta.head.rules_version >= MACHINE_RULES
+        && held.window.as_ref().is_some_and(|window| window.covers_machines())
 }
 
 #[cfg(test)]

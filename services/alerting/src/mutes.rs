@@ -5,7 +5,10 @@ use std::sync::Arc;
 use alerts::{Alert, Muter, NAME, Reader, Scope, Windows};
 use model::{Resource, ResourceId, WallTime};
 
-use crate::{AlertingError, Pager, steps::Replica};
+use crate::{
+    AlertingError, Pager,
+    steps::{Replica, machines_of},
+};
 
 impl Pager {
     /// Returns all pauses and maintenance windows of the local replica, including those that have ended. Blocks.
@@ -13,7 +16,7 @@ impl Pager {
     pub fn windows(&self) -> Windows {
         let shards = &self.0.shards;
         let now = shards.now();
-        Windows::new(Replica::windows(shards), shards.machines(), now)
+        Windows::new(Replica::windows(shards), machines_of(shards), now)
     }
 
     /// Returns true if a resource is in the scope, or `None` if it does not exist. This is for [`Reader::new`].

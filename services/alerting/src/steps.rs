@@ -4,7 +4,10 @@
 
 mod downtime;
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{
+    collections::BTreeSet,
+    sync::{Arc, LazyLock},
+};
 
 use alerts::{Channel, Dispatcher, Notification, Now, Scope, Window};
 use downtime::DowntimePass;
@@ -116,7 +119,9 @@ impl Replica for Shards {
 /// become leader, which would page for each view.
 #[must_use]
 pub fn machines_of(replica: &dyn Replica) -> Arc<Machines> {
-    if replica.rules_version() >= MACHINE_RULES { replica.machines() } else { Arc::default() }
+    // Callers detect a change of the machines by their address.
+    static NONE: LazyLock<Arc<Machines>> = LazyLock::new(Arc::default);
+    if replica.rules_version() >= MACHINE_RULES { replica.machines() } else { NONE.clone() }
 }
 
 /// Builds a new leader's dispatcher from the stored records. Also returns the keys of those that cannot be decoded.

@@ -3,6 +3,7 @@
 use model::{
     HealthStatus, ResourceId, WallTime,
     health::RULES,
+    machine::MACHINE_RULES,
     maintenance::{Maintenance, Reach},
 };
 
@@ -101,4 +102,26 @@ fn a_view_outside_the_authors_scope_is_not_covered() {
         within: "team=bank".parse().unwrap(),
     });
     assert!(!is_covered(&log));
+}
+
+#[test]
+fn an_upgrade_limits_the_existing_windows_to_their_resources_and_keeps_their_versions() {
+    let set = |meta: &mut Harness, name: &str| {
+        let window = Maintenance { name: name.to_owned(), ..window("host", 0, 90_000) };
+        meta.apply(Command::SetMaintenance { name: name.to_owned(), window: Some(window) })
+    };
+    let mut meta = Harness::meta();
+    meta.apply(Command::RaiseRules(MACHINE_RULES - 1));
+    let version = set(&mut meta, "old");
+    set(&mut meta, "paused:host");
+    meta.apply(Command::RaiseRules(RULES));
+    set(&mut meta, "new");
+    meta.apply(Command::RaiseRules(RULES));
+    meta.reload();
+
+    let stored = |name: &str| meta.state.meta_maintenance[name].window.as_ref().unwrap();
+    assert_eq!(stored("old").reach.written_keys(), [("machine", false)]);
+    assert_eq!(Reply::Version(meta.state.meta_maintenance["old"].version), version);
+    assert!(stored("paused:host").reach.is_default());
+    assert!(stored("new").covers_machines());
 }

@@ -5,7 +5,7 @@ use std::{cell::LazyCell, collections::BTreeMap, sync::Arc};
 use alerts::{Dispatcher, Now, Windows};
 use model::Millis;
 
-use super::Replica;
+use super::{Replica, machines_of};
 use crate::Settings;
 
 /// Time for the first check or scrape after a window.
@@ -36,7 +36,7 @@ impl DowntimePass {
         settings: &Settings,
         now: Now,
     ) {
-        let machines = replica.machines();
+        let machines = machines_of(replica);
         if self.has_outdated_windows(replica) || !Arc::ptr_eq(self.windows.machines(), &machines) {
             self.version = replica.windows_version();
             let mut windows = replica.windows();

@@ -119,7 +119,13 @@ impl Fixture {
             }
         }
         let windows = self.get("/api/v1/infrastructure/maintenance").await?;
-        same(&self.expected["maintenance"], &windows, &[]).context("maintenance")
+        same(&self.expected["maintenance"], &windows, &[]).context("maintenance")?;
+        eventually("no window covers more than it did", TIMEOUT, || async {
+            let windows = self.get("/api/v1/infrastructure/maintenance").await?;
+            ensure!(items(&windows)?.iter().all(|window| window["machine"] == false), "{windows}");
+            Ok(())
+        })
+        .await
     }
 
     pub(super) async fn check_events(&self, ignored: &[&str]) -> Result<()> {
