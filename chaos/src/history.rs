@@ -8,7 +8,10 @@ mod links;
 mod objects;
 mod operation;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+};
 
 use harness::oracle::{Ledger, ParsedEvent};
 use serde::{Deserialize, Serialize};
@@ -85,6 +88,9 @@ pub struct History {
     /// Times at which a leader may have lost leadership without its process exiting.
     #[serde(default)]
     pub turns: Vec<Moment>,
+    /// Periods in which a node could not reach the targets, so that the others tried them too.
+    #[serde(default)]
+    pub uplink_failures: Vec<Range<Moment>>,
     /// Periods in which only one node was running.
     #[serde(default)]
     pub minorities: Vec<Minority>,

@@ -55,7 +55,7 @@ fn counts(history: &History, target: &TargetLog, ledger: &Ledger) -> Vec<String>
 }
 
 /// Detects two concurrent pollers: twice as many probes as slots, evenly spread, long after a deposed leader should
-/// have stopped.
+/// have stopped. Confirmation from other nodes sends up to four probes in a slot on purpose.
 fn duplicate_poller(history: &History, target: &TargetLog) -> Option<String> {
     let interval = history.bounds.interval;
     let mut moments: Vec<u64> = target.probes.iter().map(|(at, _)| *at).collect();
@@ -65,6 +65,7 @@ fn duplicate_poller(history: &History, target: &TargetLog) -> Option<String> {
         let mut leader_changes = history.exit_times().chain(history.turns.iter().copied());
         leader_changes.any(|turn| near(turn, turn + STALE_LEADER_MS))
             || history.lags.iter().any(|lag| near(lag.from, lag.until))
+            || history.uplink_failures.iter().any(|failure| near(failure.start, failure.end))
     };
     let crowded = moments.windows(2 * SLOTS).find(|some| {
         let (first, last) = (some[0], some[some.len() - 1]);
@@ -173,6 +174,17 @@ mod tests {
         history.turns = vec![18_500];
         assert!(duplicate_poller(&history, &history.targets[0]).is_some());
         history.turns = vec![22_000];
+        assert_eq!(duplicate_poller(&history, &history.targets[0]), None);
+    }
+
+    #[test]
+    fn confirmation_explains_extra_probes_only_while_an_uplink_is_down() {
+        let mut history = valid_history();
+        let moments = [20_000, 20_010, 20_020, 20_030, 21_000, 22_000];
+        history.targets[0].probes = moments.map(|at| (at, true)).into();
+        history.uplink_failures = vec![5_000..15_000];
+        assert!(duplicate_poller(&history, &history.targets[0]).is_some());
+        history.uplink_failures = vec![5_000..25_000];
         assert_eq!(duplicate_poller(&history, &history.targets[0]), None);
     }
 

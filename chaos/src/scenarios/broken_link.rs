@@ -58,7 +58,11 @@ impl Fault for Uplink {
         async move {
             let node = testbed.victim().await?;
             let address = network(testbed)?.host();
-            break_link(testbed, node, address, "anything but its peers").await
+            let from = testbed.now();
+            break_link(testbed, node, address, "anything but its peers").await?;
+            let until = testbed.now();
+            testbed.history.uplink_failures.push(from..until);
+            Ok(())
         }
         .boxed()
     }
