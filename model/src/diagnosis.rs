@@ -35,7 +35,7 @@ pub struct Member {
     pub is_writable: bool,
     /// The monitored resource that it replicates from.
     pub upstream: Option<ResourceId>,
-    /// The resource that it replicated from before it was promoted.
+    /// The resource that it replicated from before it was detached or promoted.
     pub former_upstream: Option<ResourceId>,
 }
 

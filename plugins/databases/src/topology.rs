@@ -42,6 +42,8 @@ pub(crate) struct Replication {
     pub(crate) is_writable: bool,
     /// The id and the address of the server that it replicates from, most reliable first; empty if unknown.
     pub(crate) upstream_names: Vec<String>,
+    /// Whether it receives changes from that server.
+    pub(crate) is_connected: bool,
 }
 
 /// Another monitored server of the same kind.
@@ -107,13 +109,16 @@ impl<'a> Topology<'a> {
         let former = last_upstream.or(last.and_then(|last| last.former_upstream.as_ref()));
         // Once the former primary has become a replica, the failover is complete.
         let former = former.filter(|id| self.peer(id).is_some_and(|peer| !peer.member.is_replica));
+        let upstream = self.upstream(own, last_upstream).filter(|_| own.is_replica);
+        // Failover tools detach a replica before they promote it, by clearing or spoiling its upstream's address.
+        let has_upstream = upstream.is_some() || own.is_connected;
         Member {
             system: own.system.chars().take(MAX_NAME_BYTES).collect(),
             names,
             is_replica: own.is_replica,
             is_writable: own.is_writable,
-            upstream: self.upstream(own, last_upstream).filter(|_| own.is_replica),
-            former_upstream: former.filter(|_| !own.is_replica).cloned(),
+            upstream,
+            former_upstream: former.filter(|_| !has_upstream).cloned(),
         }
     }
 

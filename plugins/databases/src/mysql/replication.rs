@@ -216,5 +216,6 @@ fn identify(server: &Server<'_>, upstream: Option<&Channel<'_>>) -> Replication 
         is_replica: upstream.is_some(),
         is_writable: server.is_writable(),
         upstream_names: upstream_names.into_iter().flatten().filter(|n| !n.is_empty()).collect(),
+        is_connected: upstream.is_some_and(|channel| channel.text("slave_io_running") == "Yes"),
     }
 }

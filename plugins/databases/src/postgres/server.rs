@@ -155,6 +155,7 @@ pub(super) fn replication(row: Row<'_>, system: &str, upstream: Option<String>) 
         names: [id].into_iter().chain(address(row)).collect(),
         is_replica,
         is_writable: !is_replica && !is_set(row, "is_read_only"),
+        is_connected: upstream.is_some(),
         upstream_names: upstream.into_iter().collect(),
     }
 }

@@ -24,10 +24,12 @@ fn sections() -> Sections {
     Sections::new(Limits::new(&[TWO_PRIMARIES, CUT_OFF, FULL, MISSING], &Map::new()).unwrap())
 }
 
-/// The stored rows. Each check uses a new judge, as after a failover of the monitor.
+/// The stored rows.
 #[derive(Default)]
 struct Cluster {
     rows: BTreeMap<&'static str, Arc<Resource>>,
+    /// The judges that stay between checks. Other checks use a new one, as after a failover of the monitor.
+    judges: BTreeMap<&'static str, Judge>,
     second: i64,
 }
 
@@ -45,6 +47,7 @@ fn replica(upstream: Option<&str>) -> Collection {
         system: "7".into(),
         is_replica: true,
         upstream_names,
+        is_connected: upstream.is_some(),
         ..Replication::default()
     };
     let mut collection = Collection { replication: Some(own), ..Collection::default() };
@@ -63,11 +66,13 @@ impl Cluster {
         cluster
     }
 
-    fn decide(&self, name: &str, sections: &Sections) -> ProbeResult {
+    fn decide(&mut self, name: &str, sections: &Sections) -> ProbeResult {
         let rows: Vec<_> = self.rows.values().cloned().collect();
         let (id, address) = (ResourceId::from_natural(name), format!("{name}:5432"));
         let now = WallTime(self.second * 1_000);
-        Judge::default().decide((&id, "db", &address), sections, Metrics::default(), &rows, now)
+        let mut new = Judge::default();
+        let judge = self.judges.get_mut(name).unwrap_or(&mut new);
+        judge.decide((&id, "db", &address), sections, Metrics::default(), &rows, now)
     }
 
     fn check(&mut self, name: &'static str, collection: Collection) -> (HealthStatus, String) {
@@ -147,18 +152,35 @@ fn a_dead_primary_does_not_hide_a_replicas_own_problem() {
 fn a_dead_primary_no_longer_explains_a_replica_that_follows_another_server() {
     let mut cluster = Cluster::pair();
     cluster.kill("a");
-    let rows: Vec<_> = cluster.rows.values().cloned().collect();
-    let (id, mut judge) = (ResourceId::from_natural("b"), Judge::default());
-    let upstreams = [Some("private:5432"), Some("unmonitored:5432"), None].map(|address| {
-        let mut sections = sections();
-        sections.store("state", Ok(replica(address)));
-        match judge.decide((&id, "db", "b:5432"), &sections, Metrics::default(), &rows, WallTime(0))
-        {
-            ProbeResult::Diagnosed { diagnosis, .. } => diagnosis.member.clone().unwrap().upstream,
-            other => panic!("{other:?}"),
+    cluster.judges.insert("b", Judge::default());
+    for (address, upstream) in
+        [(Some("private:5432"), Some("a")), (Some("unmonitored:5432"), None), (None, None)]
+    {
+        cluster.check("b", replica(address));
+        assert_eq!(cluster.upstream("b"), upstream, "{address:?}");
+    }
+}
+
+#[test]
+fn a_promoted_replica_remembers_its_primary_unless_it_has_followed_another_server() {
+    for (keeps_judge, is_connected) in [(true, false), (false, false), (true, true), (false, true)]
+    {
+        let without_system = |mut collection: Collection| {
+            collection.replication.as_mut().unwrap().system.clear();
+            collection
+        };
+        let mut cluster = Cluster::default();
+        cluster.judges.extend(keeps_judge.then(|| ("b", Judge::default())));
+        cluster.check("a", without_system(primary("a")));
+        cluster.check("b", without_system(replica(Some("a:5432"))));
+        for address in ["//a:5432", ":5432"] {
+            let mut detached = without_system(replica(Some(address)));
+            detached.replication.as_mut().unwrap().is_connected = is_connected;
+            cluster.check("b", detached);
         }
-    });
-    assert_eq!(upstreams, [Some(ResourceId::from_natural("a")), None, None]);
+        let (_, reason) = cluster.check("b", without_system(primary("b")));
+        assert_eq!(reason.contains("former primary a"), !is_connected, "{keeps_judge}: {reason}");
+    }
 }
 
 #[test]

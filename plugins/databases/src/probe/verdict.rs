@@ -143,8 +143,10 @@ impl Judge {
         let Some(name) = own.upstream_names.first() else { return };
         let is_replaced =
             self.upstream_name.replace(name.clone()).is_some_and(|last| last != *name);
-        if let Some(member) = self.member.as_mut().filter(|_| is_replaced) {
-            member.upstream = None;
+        if let Some(member) = self.member.as_mut().filter(|_| is_replaced)
+            && let Some(replaced) = member.upstream.take()
+        {
+            member.former_upstream = Some(replaced);
         }
     }
 

@@ -46,6 +46,7 @@ fn identity(info: &Info<'_>, primary: String) -> Replication {
         // The address comes first, because in a chain of replicas the id is that of the first server.
         own.upstream_names.push(primary);
         own.upstream_names.extend(id("master_replid"));
+        own.is_connected = info.text("master_link_status") == "up";
     } else {
         own.names.extend(id("master_replid"));
     }
