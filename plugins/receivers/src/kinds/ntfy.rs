@@ -50,11 +50,12 @@ async fn send(rendered_message: &RenderedMessage) -> SendResult {
         "critical" => (5, "rotating_light"),
         _ => (3, "warning"),
     };
+    // A repeat is marked despite its sequence id, which servers before 2.16 ignore.
     let body = json!({
         "topic": rendered_message.text("topic").trim(),
         "sequence_id": rendered_message.notification.group_id,
         "title": truncate(rendered_message.text("title"), 250),
-        "message": truncate(&format!("{}{}", rendered_message.notices(true), rendered_message.text("message")), 3_500),
+        "message": truncate(&format!("{}{}", rendered_message.notices(false), rendered_message.text("message")), 3_500),
         "priority": priority,
         "tags": [tag],
         "actions": Vec::from_iter((!rendered_message.acknowledge_url.is_empty()).then(|| json!({"action": "view", "label": "Acknowledge", "url": rendered_message.acknowledge_url}))),

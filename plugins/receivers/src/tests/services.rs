@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, Mutex};
 
-use alerts::{Alert, Outcome};
+use alerts::{Alert, Notification, Outcome};
 use axum::{
     Router,
     http::{Method, StatusCode, Uri},
@@ -20,8 +20,16 @@ type Request = (String, Value);
 
 /// Sends alerts to a mock that responds by method. Returns the requests other than GET.
 async fn exchange(
-    (kind, mut config): (&str, Value),
+    integration: (&str, Value),
     alerts: Vec<Alert>,
+    respond: impl Fn(&Method) -> (u16, Value) + Clone + Send + Sync + 'static,
+) -> (Outcome, Vec<Request>) {
+    exchange_notification(integration, notification("g1", alerts), respond).await
+}
+
+async fn exchange_notification(
+    (kind, mut config): (&str, Value),
+    notification: Notification,
     respond: impl Fn(&Method) -> (u16, Value) + Clone + Send + Sync + 'static,
 ) -> (Outcome, Vec<Request>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -50,7 +58,7 @@ async fn exchange(
         async move { (StatusCode::from_u16(status).unwrap(), body.to_string()) }
     };
     tokio::spawn(axum::serve(listener, Router::new().fallback(handle)).into_future());
-    let outcome = send(kind, &config, notification("g1", alerts)).await;
+    let outcome = send(kind, &config, notification).await;
     let requests = requests.lock().unwrap().clone();
     (outcome, requests)
 }
@@ -77,6 +85,17 @@ fn firing(severity: &str) -> Vec<Alert> {
 
 fn paths(requests: &[Request]) -> Vec<&str> {
     requests.iter().map(|(path, _)| &**path).collect()
+}
+
+#[tokio::test]
+async fn a_possible_repeat_is_marked_unless_the_service_drops_it() {
+    for (kind, is_marked) in [("ntfy", true), ("slack", true), ("pagerduty", false)] {
+        let repeat = Notification { may_repeat: true, ..notification("g1", firing("critical")) };
+        let (_, requests) =
+            exchange_notification((kind, json!({})), repeat, |_| (200, json!({}))).await;
+        let body = requests[0].1.to_string();
+        assert_eq!(body.contains("This may be a repeat."), is_marked, "{kind}: {body}");
+    }
 }
 
 #[tokio::test]
