@@ -78,6 +78,25 @@ class Pages(unittest.TestCase):
         self.assertEqual(judge(PAGE, PAGE, RECOVERY, fault="route"), {Count.REPEATED: 1})
         self.assertEqual(judge(PAGE, marked, RECOVERY, fault="restart"), {Count.REPEATED: 1})
 
+    def test_an_owner_may_get_one_copy_after_its_agent_has_been_cut_off_for_three_minutes(self) -> None:
+        outage = Outage("branch", Page("network", "agent:branch", "silent"), start=5, repaired=300)
+        pages = [firing(20, "agent:branch is CRITICAL: silent", channel="network")]
+        recoveries = [resolved(310, "agent:branch is back up", "network")]
+        labels = "\n  Labels: copy_for=owner team=shop"
+        copy = firing(200, f"till is UNKNOWN: cannot be checked: agent branch is not connected{labels}")
+        end = resolved(310, f"till is checked again{labels}")
+        for messages, counts in [
+            ([], []),
+            ([copy, end], []),
+            ([copy], [Count.NOT_RESOLVED]),
+            ([copy, copy, end], [Count.REPEATED]),
+            ([replace(copy, at=100), end], [Count.FALSE]),
+            ([replace(copy, channel="data")], [Count.FALSE]),
+            ([firing(200, "till is CRITICAL: agent branch is not connected")], [Count.FALSE]),
+        ]:
+            findings = Verdict(pages + messages + recoveries, [outage], []).findings(math.inf)
+            self.assertEqual([finding.count for finding in findings], counts, messages)
+
     def test_a_long_fault_raises_its_own_alert_once(self) -> None:
         for messages, counts in [
             (own("LinkDown"), [Count.OWN]),

@@ -36,6 +36,9 @@ CHECKS = {
 }
 # Without a quorum no source reports the switch, so the host behind it pages.
 SYMPTOMS = {"switch": "printer is", "firmware": "printer is"}
+# These cut an agent off. After three minutes, the other teams whose checks it runs may get a copy for owners.
+BLINDED_TEAMS = {"branch": ["shop", "platform"], "switch": ["platform"]}
+BLIND_SECONDS = 180
 
 
 class Count(StrEnum):
@@ -77,10 +80,19 @@ class Outage:
     previous_channel: str = ""
     # The open outage of the same resource that this one adds a fault to. Both end with the recovery of that one.
     first: Outage | None = None
+    # The page is a copy for owners. It is not required, because a fault of the monitor restarts its wait.
+    is_copy: bool = False
+
+    def copies(self) -> list[Outage]:
+        start = self.start + BLIND_SECONDS
+        teams = BLINDED_TEAMS.get(self.name, []) if start < self.repaired else []
+        return [replace(self, expected=Page(team, "", "agent"), start=start, is_copy=True) for team in teams]
 
     def explains(self, notice: Notice) -> bool:
         if not self.expected or notice.message.at < self.start or notice.own_alert:
             return False
+        if self.is_copy:
+            return "copy_for=owner" in notice.labels and notice.message.channel == self.expected.channel
         # Any other message about the resource belongs to the first fault, where a page counts as a repeat.
         if self.first and not (notice.is_firing and re.search(self.expected.cause, notice.summary)):
             return False
@@ -110,6 +122,7 @@ class Disruption:
 class Verdict:
     def __init__(self, messages: list[Message], outages: list[Outage], disruptions: list[Disruption]) -> None:
         self.outages = [outage for outage in outages if outage.expected]
+        self.copies = [copy for outage in self.outages for copy in outage.copies()]
         self.planned = [replace(outage, expected=outage.muted) for outage in outages if outage.muted]
         self.disruptions = disruptions
         self.notices = notices.read(messages)
@@ -137,7 +150,7 @@ class Verdict:
         return None
 
     def outage_of(self, notice: Notice) -> Outage | None:
-        for outage in filter(lambda outage: outage.explains(notice), reversed(self.outages)):
+        for outage in filter(lambda outage: outage.explains(notice), reversed(self.outages + self.copies)):
             if notice.message.at <= self.deadline(outage.repaired, outage.name, RECOVERY_TIMEOUT):
                 return outage
         return None
@@ -167,7 +180,7 @@ class Verdict:
     def is_open(self, outage: Outage) -> bool:
         if outage.first:
             return False
-        faults = [one for one in self.outages if outage in (one, one.first)]
+        faults = [outage, *(one for one in self.outages if one.first is outage)]
         listed = sorted((notice for one in faults for notice in self.by_cause[one]), key=lambda one: one.message.at)
         return any(notice.is_firing for notice in listed[-1:])
 
@@ -203,7 +216,7 @@ class Verdict:
     def findings(self, now: float) -> Iterator[Finding]:
         """Leaves out the messages that can still arrive in time after `now`."""
         yield from (finding(Count.FALSE, notice) for notice in without_recoveries(self.by_cause[None]))
-        for outage in self.outages:
+        for outage in self.outages + self.copies:
             yield from self.judge_outage(outage, now)
         for disruption in self.disruptions:
             yield from self.judge_disruption(disruption, now)
@@ -211,7 +224,7 @@ class Verdict:
     def judge_outage(self, outage: Outage, now: float) -> Iterator[Finding]:
         assert outage.expected
         pages = self.pages(outage)
-        if (pages[0].message.at if pages else now) > self.deadline(outage.start, outage.name):
+        if not outage.is_copy and (pages[0].message.at if pages else now) > self.deadline(outage.start, outage.name):
             yield Finding(Count.MISSED, outage.start, f"{outage.name} for #{outage.expected.channel}")
         if self.is_open(outage) and now > self.deadline(outage.repaired, outage.name, RECOVERY_TIMEOUT):
             yield Finding(Count.NOT_RESOLVED, outage.start, outage.name)
