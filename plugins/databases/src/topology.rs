@@ -42,7 +42,7 @@ pub(crate) struct Replication {
     pub(crate) is_writable: bool,
     /// The id and the address of the server that it replicates from, most reliable first; empty if unknown.
     pub(crate) upstream_names: Vec<String>,
-    /// Whether it receives changes from that server.
+    /// Whether it receives changes from that server; false for a primary.
     pub(crate) is_connected: bool,
 }
 
