@@ -42,7 +42,7 @@ class Notice:
 
 
 def split(message: Message) -> list[Notice]:
-    text = message.text
+    text = message.text.removeprefix("This may be a repeat.\n")
     # The summary of a single alert is only in the title.
     if (title := TITLE.fullmatch(message.title)) and text.startswith("  "):
         text = f"{title[1].capitalize()}:\n- {title[2]}\n{text}"

@@ -78,6 +78,11 @@ class Pages(unittest.TestCase):
         self.assertEqual(judge(PAGE, PAGE, RECOVERY, fault="route"), {Count.REPEATED: 1})
         self.assertEqual(judge(PAGE, marked, RECOVERY, fault="restart"), {Count.REPEATED: 1})
 
+    def test_a_marked_message_whose_first_attempt_was_lost_is_no_repeat(self) -> None:
+        marked = Message(310, "shop", "[RESOLVED] shop is back up", "This may be a repeat.\n  Labels: team=shop")
+        self.assertEqual(judge(PAGE, marked), {})
+        self.assertEqual(judge(PAGE, RECOVERY, replace(marked, at=320)), {Count.REPEATED: 1})
+
     def test_an_owner_may_get_one_copy_after_its_agent_has_been_cut_off_for_three_minutes(self) -> None:
         outage = Outage("branch", Page("network", "agent:branch", "silent"), start=5, repaired=300)
         pages = [firing(20, "agent:branch is CRITICAL: silent", channel="network")]
@@ -180,6 +185,12 @@ class Machines(unittest.TestCase):
     def test_one_page_from_any_view_passes(self) -> None:
         for summary in [self.ping, self.agent]:
             self.assertEqual(counts([firing(20, summary, channel="platform"), self.recovery], [self.outage]), [])
+
+    def test_a_page_lacks_the_diagnosis_only_if_the_quorum_was_lost_before_it(self) -> None:
+        messages = [firing(80, "mail-ping is CRITICAL: no reply to 3 echo requests", channel="platform"), self.recovery]
+        for fault, expected in [("kill-two", []), ("kill", [Count.NO_CAUSE])]:
+            disruption = Disruption(FAULTS[fault], "n1", False, 10, 70)
+            self.assertEqual(counts(messages, [self.outage], disruption), expected)
 
     def test_a_page_or_recovery_from_a_second_view_is_a_repeat(self) -> None:
         for second in [

@@ -36,6 +36,8 @@ CHECKS = {
 }
 # Without a quorum no source reports the switch, so the host behind it pages.
 SYMPTOMS = {"switch": "printer is", "firmware": "printer is"}
+# If the quorum is lost before a second view has failed, the first one pages with its own finding.
+FIRST_FINDINGS = {"machine": "no reply to|timed out while connecting"}
 # These cut an agent off. After three minutes, the other teams whose checks it runs may get a copy for owners.
 BLINDED_TEAMS = {"branch": ["shop", "platform"], "switch": ["platform"]}
 BLIND_SECONDS = 180
@@ -231,7 +233,7 @@ class Verdict:
         for notice in self.by_cause[outage]:
             if notice.message.channel != outage.expected.channel:
                 yield finding(Count.MISROUTED, notice)
-            elif notice.is_firing and not re.search(outage.expected.cause, notice.summary):
+            elif notice.is_firing and not self.names_cause(outage, notice):
                 yield finding(Count.NO_CAUSE, notice)
             elif not notice.is_firing and notice.message.at < outage.repaired:
                 yield finding(Count.FALSE, notice)
@@ -242,6 +244,14 @@ class Verdict:
         for earlier, notice in itertools.pairwise(self.by_cause[outage]):
             if not earlier.is_firing and not notice.is_firing:
                 yield self.repeat(notice)
+
+    def names_cause(self, outage: Outage, page: Notice) -> bool:
+        assert outage.expected
+        causes = [outage.expected.cause]
+        losses = (one for one in self.disruptions if one.fault.kind is Kind.QUORUM)
+        if outage.name in FIRST_FINDINGS and any(outage.start < one.start < page.message.at for one in losses):
+            causes.append(FIRST_FINDINGS[outage.name])
+        return any(re.search(cause, page.summary) for cause in causes)
 
     def judge_disruption(self, disruption: Disruption, now: float) -> Iterator[Finding]:
         if now > disruption.end:
