@@ -96,11 +96,16 @@ impl Shards {
         self.groups().meta().replica.state.read().head.rules_version
     }
 
-    /// Returns the shard time at which `meta` last recovered from a period without samples: a full disk, or 30 s or more
-    /// without a leader.
+    /// Returns the last period in which `meta` stored nothing: a full disk, or 30 s or more without a leader.
+    #[must_use]
+    pub fn meta_outage(&self) -> Option<Range<ShardTime>> {
+        self.groups().meta().replica.state.read().head.last_outage.map(|(from, end)| from..end)
+    }
+
+    /// Returns the end of [`Self::meta_outage`].
     #[must_use]
     pub fn meta_recovered_at(&self) -> Option<ShardTime> {
-        self.groups().meta().replica.state.read().head.last_outage.map(|(_, end)| end)
+        self.meta_outage().map(|outage| outage.end)
     }
 
     /// Returns the active records with a key prefix, from the local replica.

@@ -22,6 +22,7 @@ pub(crate) mod unconfirmed;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    ops::Range,
     sync::Arc,
 };
 
@@ -71,10 +72,17 @@ pub(crate) struct ResourceView<'a> {
     pub(crate) lookup: &'a dyn Fn(&ResourceId) -> Option<Arc<Resource>>,
     /// False while a node of version 0.2.0 may become leader, which would resolve alerts with the label `instance`.
     pub(crate) is_upgraded: bool,
-    /// The end of the latest long period without a quorum, in which no result was stored.
-    pub(crate) recovered_at: Option<ShardTime>,
+    /// The latest long period without a quorum, in which no result was stored.
+    pub(crate) own_outage: Option<Range<ShardTime>>,
     /// Empty until all nodes are upgraded.
     pub(crate) machines: Arc<Machines>,
+}
+
+impl ResourceView<'_> {
+    /// True if no result could be stored until just now, and the next ones are on their way.
+    fn is_resuming(&self, now: Now) -> bool {
+        self.own_outage.as_ref().is_some_and(|outage| now.time < outage.end.plus(MINUTE))
+    }
 }
 
 /// Inputs of one alert, cached so that the next pass can skip rebuilding it.
@@ -278,8 +286,7 @@ fn unchecked<'a>(
         .alerts_of(origin)
         .filter(|alert| alert.is_firing() && !alert.is_outage() && alert.excuse.is_none());
     let alerted: BTreeSet<_> = alerted.map(|alert| alert.label("resource_id")).collect();
-    // No result could be stored until then, and the next ones are on their way.
-    let is_resuming = resources.recovered_at.is_some_and(|at| now.time < at.plus(MINUTE));
+    let is_resuming = resources.is_resuming(now);
     let has_lasted = |row: &&Arc<Resource>| {
         alerted.contains(row.id().as_str())
             || !is_resuming
@@ -370,7 +377,7 @@ fn parent_wait(
 fn host_wait(row: &Resource, resources: &ResourceView<'_>, now: Now) -> Millis {
     if !causes::is_access_port_down(row) {
         Millis(0)
-    } else if resources.recovered_at.is_some_and(|at| now.time < at.plus(MINUTE)) {
+    } else if resources.is_resuming(now) {
         Millis(now.wall.since(row.state.health_since).0 + MINUTE.0)
     } else {
         MINUTE

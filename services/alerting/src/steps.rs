@@ -6,6 +6,7 @@ mod downtime;
 
 use std::{
     collections::BTreeSet,
+    ops::Range,
     sync::{Arc, LazyLock},
 };
 
@@ -36,8 +37,10 @@ pub trait Replica {
     fn resource(&self, id: &ResourceId) -> Option<Arc<Resource>>;
     /// Returns the resources of a shard that are not HEALTHY.
     fn unhealthy(&self, shard: ShardId) -> Vec<Arc<Resource>>;
-    /// Returns the end of the latest long period without a quorum.
-    fn recovered_at(&self) -> Option<ShardTime>;
+    /// Returns the latest long period without a quorum.
+    fn own_outage(&self) -> Option<Range<ShardTime>> {
+        None
+    }
     /// Returns the time that has certainly been reached, if it is known.
     fn confirmed_now(&self) -> Option<WallTime>;
     /// Returns a time just after the cluster's last restore, if there was one.
@@ -79,8 +82,8 @@ impl Replica for Shards {
         self.local_unhealthy(shard)
     }
 
-    fn recovered_at(&self) -> Option<ShardTime> {
-        self.meta_recovered_at()
+    fn own_outage(&self) -> Option<Range<ShardTime>> {
+        self.meta_outage()
     }
 
     fn confirmed_now(&self) -> Option<WallTime> {
@@ -169,7 +172,7 @@ impl HealthPass {
             is_complete: caught_up.len() == replica.shard_count() as usize,
             lookup: &|id| replica.resource(id),
             is_upgraded: replica.rules_version() >= UPGRADED_RULES_VERSION,
-            recovered_at: replica.recovered_at(),
+            own_outage: replica.own_outage(),
             machines: machines_of(replica),
         };
         dispatcher.set_mixed_versions(!resources.is_upgraded);

@@ -12,7 +12,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use alerts::{Now, Window};
 use model::{
-    Millis, Outcome, Owner, Resource, ResourceId, ResourceSpec, ShardId, ShardTime, WallTime,
+    Millis, Outcome, Owner, Resource, ResourceId, ResourceSpec, ShardId, WallTime,
     fault::FAULT_RULES, health::RULES, machine::Machines, maintenance::Maintenance,
 };
 use pager::steps::Replica;
@@ -270,10 +270,6 @@ impl Replica for Shard {
 
     fn unhealthy(&self, _: ShardId) -> Vec<Arc<Resource>> {
         self.0.unhealthy()
-    }
-
-    fn recovered_at(&self) -> Option<ShardTime> {
-        None
     }
 
     fn confirmed_now(&self) -> Option<WallTime> {

@@ -39,7 +39,7 @@ impl ResourceView<'_> {
             is_complete: self.is_complete,
             lookup,
             is_upgraded: self.is_upgraded,
-            recovered_at: self.recovered_at,
+            own_outage: self.own_outage.clone(),
             machines: Arc::clone(&self.machines),
         }
     }

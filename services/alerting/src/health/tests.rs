@@ -97,7 +97,7 @@ struct Simulation {
     rows: BTreeMap<ResourceId, Arc<Resource>>,
     store: BTreeMap<String, Arc<[u8]>>,
     bytes_written: usize,
-    recovered_at: Option<ShardTime>,
+    own_outage: Option<std::ops::Range<ShardTime>>,
     machines: Arc<Machines>,
     now: Now,
 }
@@ -116,7 +116,7 @@ impl Simulation {
             rows,
             store,
             bytes_written: 0,
-            recovered_at: None,
+            own_outage: None,
             machines: Arc::default(),
             now,
         }
@@ -241,7 +241,7 @@ impl Simulation {
             is_complete: true,
             lookup: &|id| self.rows.get(id).cloned(),
             is_upgraded: true,
-            recovered_at: self.recovered_at,
+            own_outage: self.own_outage.clone(),
             machines: Arc::clone(&self.machines),
         };
         self.health.raise(&mut self.dispatcher, &resource_view, &self.settings, self.now);

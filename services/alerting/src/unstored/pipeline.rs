@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use alerts::{Dispatcher, Now, Window};
-use model::{Resource, ResourceId, ShardId, ShardTime, Term, WallTime, machine::Machines};
+use model::{Resource, ResourceId, ShardId, Term, WallTime, machine::Machines};
 use parking_lot::{Mutex, MutexGuard};
 use raft::Shards;
 use tokio::{task::JoinSet, time::Instant};
@@ -41,10 +41,6 @@ impl Replica for LocalCopy<'_> {
 
     fn teams(&self) -> Arc<model::team::Teams> {
         self.0.teams()
-    }
-
-    fn recovered_at(&self) -> Option<ShardTime> {
-        None
     }
 
     fn confirmed_now(&self) -> Option<WallTime> {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use alerts::{Dispatcher, Now};
-use model::{Outcome, Resource, ResourceId, ShardId, ShardTime, Term, WallTime, health::RULES};
+use model::{Outcome, Resource, ResourceId, ShardId, Term, WallTime, health::RULES};
 use pager::{
     CheckResult,
     steps::{self, Coverage, HealthPass, LoneNode, Replica, UnconfirmedPass},
@@ -180,10 +180,6 @@ impl Replica for LocalCopy {
 
     fn unhealthy(&self, _: ShardId) -> Vec<Arc<Resource>> {
         self.0.unhealthy()
-    }
-
-    fn recovered_at(&self) -> Option<ShardTime> {
-        None
     }
 
     fn confirmed_now(&self) -> Option<WallTime> {

@@ -5,7 +5,7 @@
 
 use alerts::{Alert, Dispatcher, resource_subject};
 use model::{
-    HealthStatus, Millis, Resource, Severity, WallTime,
+    HealthStatus, Millis, Resource, Severity, ShardTime, WallTime,
     fault::OpenFault,
     machine::{LostContact, Role, has_responded_after, is_failing, is_outage_delayed, is_ping},
 };
@@ -14,7 +14,9 @@ use super::{
     Decision, Pass,
     members::{Cause, Claim, Member, Precedence, Sighting, State},
 };
-use crate::health::{MINUTE, coincidences::acknowledgements, duration_of_checks, is_unchecked};
+use crate::health::{
+    AGENT_WAIT, MINUTE, coincidences::acknowledgements, duration_of_checks, is_unchecked,
+};
 
 /// Time in which a machine that shuts down stops responding to all of its views.
 const MAX_SPREAD: Millis = MINUTE.times(2);
@@ -50,7 +52,7 @@ pub(super) fn decide(members: &[Member<'_>], pass: &Pass<'_>, decisions: &mut [D
     }
     for (index, member) in members.iter().enumerate() {
         if let Some(contact) = LostContact::of_unknown(&member.row) {
-            outages.add_unknown(index, contact, decisions);
+            outages.add_unknown(index, allow_for_own_outage(contact, member, pass), decisions);
         } else if is_about_to_fail(member) && !decisions[index].has_lost_contact {
             // After a short outage, one view is back before another has reached its `failures`.
             for lead in outages.leads.iter().filter(|lead| lead.index != index) {
@@ -65,11 +67,12 @@ impl<'m> Down<'m> {
         let sighting = member.sightings.iter().find(|one| member.shows_outage(&one.fault))?;
         // An acknowledgement is for the outage, and a silence only for the views that it matches.
         let is_muted_alone = !is_acknowledged(member) && member.is_silenced(pass);
+        let contact = LostContact::of_fault(&member.row, &sighting.fault);
         Some(Self {
             index,
             member,
             sighting,
-            contact: LostContact::of_fault(&member.row, &sighting.fault),
+            contact: allow_for_own_outage(contact, member, pass),
             precedence: member.precedence(sighting, is_muted_alone),
         })
     }
@@ -222,6 +225,17 @@ impl<'m> Outages<'m> {
         let subject = resource_subject(member.row.id().as_str(), !is_unchecked(&member.row));
         self.dispatcher.active_about(subject)
     }
+}
+
+/// A loss that the first results after an outage of the monitor show may be as old as that outage.
+fn allow_for_own_outage(contact: LostContact, member: &Member<'_>, pass: &Pass<'_>) -> LostContact {
+    let Some(outage) = &pass.resources.own_outage else { return contact };
+    let wall_of = |time: ShardTime| pass.now.wall.minus(pass.now.time.since(time));
+    let resumption = if member.role == Role::Agent { AGENT_WAIT } else { MINUTE };
+    if contact.earliest > wall_of(outage.end).plus(resumption) {
+        return contact;
+    }
+    LostContact { earliest: contact.earliest.min(wall_of(outage.start)), ..contact }
 }
 
 /// Returns true if the last check of a member got no response, and no adjustment keeps that from counting.

@@ -149,7 +149,7 @@ fn a_resource_that_had_no_results_while_nothing_could_be_stored_gets_a_minute_fo
     let mut sim = teams();
     lose(&mut sim, "web", "shop");
     sim.now = sim.now.after(Millis::from_secs(120));
-    sim.recovered_at = Some(sim.now.time);
+    sim.own_outage = Some(ShardTime(0)..sim.now.time);
     assert_eq!(sim.lines(55), NONE);
     assert_eq!(to_owners(&mut sim, 100), ["shop +web:unknown"]);
 }

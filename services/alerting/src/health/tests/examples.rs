@@ -434,7 +434,7 @@ fn a_switch_port_waits_for_its_host_again_after_a_loss_of_quorum() {
     let mut sim = host_on_a_dead_port();
     assert_eq!(sim.lines(5), NONE);
     sim.now = sim.now.after(Millis::from_secs(120));
-    sim.recovered_at = Some(sim.now.time);
+    sim.own_outage = Some(ShardTime(0)..sim.now.time);
     sim.fail_over();
     assert_eq!(sim.lines(55), NONE);
     assert_eq!(sim.lines(25), ["chat +port:warning"]);

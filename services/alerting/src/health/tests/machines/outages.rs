@@ -66,6 +66,46 @@ fn a_short_outage_does_not_end_before_the_slower_view_has_noticed_it() {
     assert_eq!(site.lines(300), ["chat -ping"]);
 }
 
+/// Lets the monitor store nothing for five minutes. A silent agent then has a minute to reconnect.
+fn lose_quorum(site: &mut Site) -> Vec<String> {
+    let from = site.sim.now.time;
+    site.sim.now = site.sim.now.after(Millis::from_secs(300));
+    site.sim.own_outage = Some(from..site.sim.now.time);
+    site.sim.fail_over();
+    site.intervals.remove("agent");
+    let lines = site.lines(65);
+    site.intervals.insert("agent", 10);
+    lines
+}
+
+#[test]
+fn views_that_notice_an_outage_only_after_that_of_the_monitor_do_not_page_again() {
+    let mut site = Site::new();
+    site.add_check("ssh", "tcp", 60, 2);
+    site.group(vec![machine(&[&VIEWS[..], &[("ssh", Role::Other)][..]].concat())]);
+    site.run(60);
+    site.cut_off();
+    let mut lines = site.lines(21);
+    lines.extend(lose_quorum(&mut site));
+    lines.extend(site.lines(900));
+    assert_eq!(lines, ["chat +ping:critical"]);
+    site.cut.clear();
+    assert_eq!(site.lines(600), ["chat -ping"]);
+}
+
+#[test]
+fn an_outage_of_the_monitor_does_not_join_failures_long_before_or_after_it() {
+    for (before, after) in [(900, 0), (35, 300)] {
+        let mut site = Site::new();
+        site.cut.insert("ping");
+        assert_eq!(site.lines(before), ["chat +ping:critical"]);
+        assert_eq!(lose_quorum(&mut site), NONE);
+        assert_eq!(site.lines(after), NONE);
+        site.cut_off();
+        assert_eq!(site.lines(600), ["chat +agent:critical"]);
+    }
+}
+
 #[test]
 fn the_page_for_an_agent_waits_for_the_next_ping() {
     let mut site = Site::new();
