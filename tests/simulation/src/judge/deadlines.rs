@@ -137,9 +137,11 @@ impl Judge {
             place.inbox.deduplicates() && other.inbox == place.inbox && other.key == place.key
         };
         let others = self.inboxes.all().map(|(other, _)| other).filter(shares_key);
-        let fine_for = others.map(|other| match self.cases[&other.about].severity() {
-            Some(_) => 0,
-            None => self.steady_for(other.about, world),
+        let fine_for = others.map(|other| {
+            let case = &self.cases[&other.about];
+            let goes_on =
+                case.severity().is_some() || !other.is_outage && case.blind_since.is_some();
+            if goes_on { 0 } else { self.steady_for(other.about, world) }
         });
         // A new leader sends no good news before it has seen the resources, and may miss the group's turn.
         let waited = self.steady_for(id, world).min(world.now - world.crashed_at);
