@@ -6,8 +6,8 @@ use model::{Millis, ShardTime};
 
 use super::{Dispatcher, MAX_ALERTS, incidents::Destination};
 use crate::{
-    Alert, AlertChange, DesiredAlert, Fingerprint, Incident, Labels, Level, Now, PostedAlert,
-    Summary, Suppression, TeamLabels, TimelineEvent,
+    Alert, AlertChange, DesiredAlert, Fingerprint, Incident, Labels, Level, Now, Outage,
+    PostedAlert, Summary, Suppression, TeamLabels, TimelineEvent,
 };
 
 /// Origin of alerts whose original origin was removed.
@@ -115,6 +115,33 @@ impl Dispatcher {
             alert.excused_until = (reason.is_some() && !has_grace).then_some(ShardTime(0));
             alert.suppress(reason);
             self.dirty.alerts.insert(id);
+        }
+    }
+
+    /// Changes only the labels of an outage that cannot be raised at present, and of its alert for less severe faults.
+    /// `labels_of` gets each alert and its current level.
+    pub fn relabel_outage(
+        &mut self,
+        id: Fingerprint,
+        labels_of: impl Fn(&Alert, Level) -> Labels,
+        inherited: &Labels,
+        now: Now,
+    ) {
+        for id in [Some(id), self.lesser_of(id)].into_iter().flatten() {
+            let Some(alert) = self.alerts.get(&id) else { continue };
+            let Some(since) = alert.outage_since else { continue };
+            let level = alert.improved.as_ref().map_or(alert.level, |improved| improved.level);
+            let desired = DesiredAlert {
+                labels: labels_of(alert, level),
+                inherited: Some(inherited.clone()),
+                subject: alert.subject,
+                outage: Some(Outage { level, since }),
+                ..DesiredAlert::default()
+            };
+            let is_firing = alert.is_firing();
+            if let Some(change) = self.revise(id, &desired, now).filter(|_| is_firing) {
+                self.record_change(id, change, now);
+            }
         }
     }
 

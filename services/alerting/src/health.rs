@@ -32,7 +32,7 @@ use alerts::{
 };
 use blindness::Blindness;
 use causes::{Causes, DependencyEffect, Effects};
-use endings::{continue_or_resolve, is_over};
+use endings::{continue_or_resolve, follow_labels, is_over};
 use machines::Revised;
 use model::{
     HealthStatus, Millis, Miss, Owner, Resource, ResourceId, ResourceSpec, ResourceType, Sequence,
@@ -194,6 +194,7 @@ impl HealthAlerts {
                 .entries_of(&origin)
                 .filter(|(id, alert)| alert.active.is_some() && !wanted.contains(id));
             for id in others.map(|(id, _)| id).collect::<Vec<_>>() {
+                follow_labels(dispatcher, id, resources, settings, now);
                 continue_or_resolve(dispatcher, id, resources, now);
             }
             let by_id: BTreeMap<_, _> = rows.iter().map(|row| (row.id().as_str(), row)).collect();

@@ -269,6 +269,29 @@ fn a_team_is_paged_for_its_outage_whose_cause_has_moved_to_another_team() {
 }
 
 #[test]
+fn an_outage_without_results_moves_to_its_new_owner_and_stops_inhibiting_the_former() {
+    let routes = Routes { inhibition: Inhibition::All, ..Routes::default() };
+    let web = |event: Event| Operation::On(Id(Name::Web, Team::Shop), event);
+    let operations = vec![
+        web(Fault(Response, Critical)),
+        Wait(40),
+        web(Event::Blind),
+        Wait(60),
+        web(Event::HandOver(Team::Bank)),
+        db(Fault(Raid, Warning)),
+        Wait(200),
+    ];
+    let (transcript, _) = check("the example", History { routes, is_upgraded: true, operations });
+    let has_heard = |inbox: Inbox, severity| {
+        let messages = transcript.messages().filter(|(_, message)| message.inbox == inbox);
+        let mut lines = messages.flat_map(|(_, message)| &message.lines);
+        lines.any(|line| line.is_firing && line.severity == Some(severity))
+    };
+    assert!(has_heard(Inbox::Pager(Team::Bank, 0), Critical), "{transcript}");
+    assert!(has_heard(Inbox::Chat(Team::Shop), Warning), "{transcript}");
+}
+
+#[test]
 fn a_warning_on_a_critical_resource_notifies_its_chat_again_when_it_becomes_critical() {
     let routes = Routes { paging: Paging::Nothing, ..Routes::default() };
     // The order of the two groups depends on a digest of their start.

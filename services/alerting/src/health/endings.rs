@@ -2,10 +2,11 @@
 //!
 //! Invariant: a period without results neither resolves an alert nor sends it again.
 
-use alerts::{Alert, Dispatcher, Fingerprint, Now, Suppression};
+use alerts::{Alert, Dispatcher, Fingerprint, Level, Now, Suppression, inherited_by_health_alert};
 use model::{HealthStatus, Millis, Resource, ResourceId, fault::Ending};
 
 use super::{ResourceView, has_recovered, machines, outage_level, text};
+use crate::Settings;
 
 /// MAINTENANCE that a source reports, as for a stopped container, ends a pending outage after this time.
 const MAX_INTERRUPTION: Millis = Millis::from_secs(300);
@@ -33,6 +34,27 @@ fn stays_pending(alert: &Alert, row: &Resource, now: Now) -> bool {
     let is_planned = health.is_announced_maintenance() || health.is_paused();
     let is_brief = now.wall.since(row.state.health_since) < MAX_INTERRUPTION;
     alert.is_outage() && !is_planned && (row.status() == HealthStatus::Unknown || is_brief)
+}
+
+/// Gives an outage that has no results the present labels of its resource. Otherwise it would go on paging a former
+/// owner, and inhibiting that team's alerts.
+pub(super) fn follow_labels(
+    dispatcher: &mut Dispatcher,
+    id: Fingerprint,
+    resources: &ResourceView<'_>,
+    settings: &Settings,
+    now: Now,
+) {
+    let Some(alert) = dispatcher.alert(id).filter(|alert| alert.is_outage()) else { return };
+    let row = alert.label("resource_id").parse().ok().and_then(|id| (resources.lookup)(&id));
+    let Some(row) = row.filter(|row| !is_over(alert, row)) else { return };
+    let labels_of = |alert: &Alert, level: Level| {
+        let mut labels =
+            text::labels_of(&row.spec, row.status(), Some(level), resources.is_upgraded, settings);
+        labels.insert("health_status".to_owned(), alert.label("health_status").to_owned());
+        labels
+    };
+    dispatcher.relabel_outage(id, labels_of, &inherited_by_health_alert(&row.spec), now);
 }
 
 /// Handles an alert that no longer matches the state of its resource.
