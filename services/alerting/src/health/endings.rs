@@ -1,6 +1,6 @@
 //! Continues or resolves the alerts that no longer match the state of their resources.
 //!
-//! Invariant: a period without results neither resolves an alert nor sends it again.
+//! Invariant: a period without results neither resolves an alert nor sends it to the same receiver again.
 
 use alerts::{Alert, Dispatcher, Fingerprint, Level, Now, Suppression, inherited_by_health_alert};
 use model::{HealthStatus, Millis, Resource, ResourceId, fault::Ending};
@@ -51,6 +51,7 @@ pub(super) fn follow_labels(
     let labels_of = |alert: &Alert, level: Level| {
         let mut labels =
             text::labels_of(&row.spec, row.status(), Some(level), resources.is_upgraded, settings);
+        // Routes must still see the status of the outage, not UNKNOWN or MAINTENANCE.
         labels.insert("health_status".to_owned(), alert.label("health_status").to_owned());
         labels
     };
