@@ -21,7 +21,7 @@ use crate::{
     settings::Settings,
     sweep::Found,
     system::System,
-    topology::{Outcome, Report, Topology},
+    topology::{Changes, Outcome, Report, Topology},
 };
 
 /// A device as configured, or the address at which it was discovered.
@@ -96,7 +96,8 @@ impl Inventory {
             let address = id.as_str().rsplit(':').next().and_then(|last| last.parse().ok());
             self.owners.contains_key(id) || address.is_some_and(|one| settings.discovers(one))
         };
-        self.changed.extend(self.topology.inherit(&retained, is_monitored));
+        let changes = self.topology.inherit(&retained, is_monitored, Instant::now());
+        self.apply(changes);
     }
 
     /// Retains a resource of an earlier run, and with it a discovered device that is silent now.
@@ -173,6 +174,10 @@ impl Inventory {
 
     fn update_topology(&mut self, id: &ResourceId, outcome: Outcome, started: Instant) {
         let changes = self.topology.update(id, outcome, started, Instant::now());
+        self.apply(changes);
+    }
+
+    fn apply(&mut self, changes: Changes) {
         self.changed.extend(changes.resources);
         let targets = changes.devices_to_poll.iter().filter_map(|id| self.owners.get(id));
         targets.filter_map(|target| self.devices.get(target)).for_each(|one| one.wake.notify_one());

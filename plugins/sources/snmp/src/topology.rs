@@ -114,20 +114,36 @@ impl Topology {
     }
 
     /// Restores links from the labels of ports, since a neighbour that is down no longer announces itself.
-    /// Returns the resources that need a lookup.
     pub(crate) fn inherit(
         &mut self,
         rows: &[Arc<Resource>],
         is_monitored: impl Fn(&ResourceId) -> bool,
-    ) -> BTreeSet<ResourceId> {
+        now: Instant,
+    ) -> Changes {
+        let mut changes = Changes::default();
         for row in rows {
             let link = Link::from_labels(&row.spec.labels);
-            if let Some(mut link) = link.filter(|link| is_monitored(&link.device)) {
-                link.neighbor.take_if(|neighbor| !is_monitored(neighbor));
-                self.links.entry(row.id().clone()).or_insert(link);
+            let Some(mut link) = link.filter(|link| is_monitored(&link.device)) else { continue };
+            link.neighbor.take_if(|neighbor| !is_monitored(neighbor));
+            // A poll cannot match the entry of a neighbour that has not responded since the start.
+            let is_unmatched = |known: &Link| {
+                known.neighbor.is_none() && known.neighbor_name == link.neighbor_name
+            };
+            if !self.links.get(row.id()).is_none_or(is_unmatched) {
+                continue;
             }
+            // The first poll is usually faster than the shards, and could not know whom to wait for.
+            if let Some(neighbor) = &link.neighbor
+                && self.has_no_link(&link.device, row.id())
+            {
+                changes.devices_to_poll.insert(neighbor.clone());
+                self.waits.begin(row.id(), self.awaited(&link.device, neighbor), now);
+            }
+            self.links.insert(row.id().clone(), link);
         }
-        self.recompute()
+        changes.resources = self.recompute();
+        changes.resources.extend(self.waits.end(now));
+        changes
     }
 
     /// Records the outcome of a poll that began at `started`.
@@ -209,10 +225,22 @@ impl Topology {
                 continue;
             }
             all.devices_to_poll.insert(neighbor.clone());
-            let mut awaited = if was_up { self.undecided(neighbor) } else { BTreeSet::new() };
-            awaited.remove(id);
+            let awaited = if was_up { self.awaited(id, neighbor) } else { BTreeSet::new() };
             self.waits.begin(&port.id, awaited, now);
         }
+    }
+
+    /// Returns true if the last poll of a device has found one of its ports without a link.
+    fn has_no_link(&self, device: &ResourceId, port: &ResourceId) -> bool {
+        let mut ports = self.devices.get(device).into_iter().flat_map(|one| &one.report.ports);
+        ports.any(|one| one.id == *port && one.state != LinkState::Up)
+    }
+
+    /// Returns the devices for which a port waits that has lost its link to `neighbor`.
+    fn awaited(&self, device: &ResourceId, neighbor: &ResourceId) -> BTreeSet<ResourceId> {
+        let mut awaited = self.undecided(neighbor);
+        awaited.remove(device);
+        awaited
     }
 
     /// Returns the devices that must be polled again before the state of this one can be relied on.

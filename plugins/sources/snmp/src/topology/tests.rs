@@ -115,6 +115,23 @@ impl Network {
         pages.map(|found| found.spec.id.to_string()).collect()
     }
 
+    /// Starts another run of the source. Returns the stored ports, which it has yet to inherit.
+    fn restart(&mut self) -> Vec<Arc<Resource>> {
+        let rows = self.topology.links.iter().map(|(port, link)| {
+            let mut spec = self.lookup(port).unwrap().spec;
+            spec.labels.insert("device", link.device.as_str().into());
+            Arc::new(Resource::detached(Arc::new(spec)))
+        });
+        let rows = rows.collect();
+        self.topology = Topology::new(&[], "m");
+        rows
+    }
+
+    fn inherit(&mut self, rows: &[Arc<Resource>]) -> Changes {
+        self.now += Duration::from_millis(100);
+        self.topology.inherit(rows, |_| true, self.now)
+    }
+
     fn parents(&self, name: char) -> Vec<ResourceId> {
         self.lookup(&device_id(name)).unwrap().spec.depends_on_any
     }
@@ -187,13 +204,47 @@ fn any_outage_in_a_mesh_pages_and_creates_no_cycle() {
 #[test]
 fn links_are_restored_from_labels_while_their_devices_are_down() {
     let mut network = Network::new("ma ab bc", &[]);
-    let links = network.topology.links.iter().map(|(port, link)| {
-        let mut labels = network.lookup(port).unwrap().spec.labels;
-        labels.insert("device", link.device.as_str().into());
-        (port.clone(), Link::from_labels(&labels).unwrap())
-    });
-    network.topology = Topology { links: links.collect(), ..Topology::new(&[], "m") };
+    let rows = network.restart();
+    network.inherit(&rows);
     assert_eq!(network.pages_without("bc"), ["device:s:b"]);
+}
+
+#[test]
+fn lost_link_waits_for_its_neighbour_if_the_first_poll_precedes_the_stored_links() {
+    let mut network = Network::new("ma ab ab", &[]);
+    let rows = network.restart();
+    network.dead = "b".to_owned();
+    network.poll('a');
+    network.inherit(&rows);
+    assert_eq!(network.pages(), [""; 0]);
+    network.poll('b');
+    assert_eq!(network.pages(), [""; 0]);
+    network.poll('a');
+    assert_eq!(network.pages(), ["device:s:b"]);
+}
+
+#[test]
+fn stored_link_identifies_a_dead_neighbour_whose_entry_has_not_expired() {
+    let mut network = Network::new("ma ab", &[]);
+    let (rows, neighbors) = (network.restart(), network.report('a').neighbors);
+    network.dead = "b".to_owned();
+    let outcome = Outcome::Responded(Report { neighbors, ..network.report('a') });
+    network.topology.update(&device_id('a'), outcome, network.now, network.now);
+    network.inherit(&rows);
+    assert_eq!(network.pages(), [""; 0]);
+    assert_eq!(network.pages_without("b"), ["device:s:b"]);
+}
+
+#[test]
+fn cut_cable_pages_after_the_poll_that_its_stored_link_requests() {
+    let mut network = Network::new("ma ab ab", &[]);
+    let rows = network.restart();
+    network.cut = vec![1];
+    network.poll('a');
+    assert_eq!(network.inherit(&rows).devices_to_poll, BTreeSet::from([device_id('b')]));
+    network.poll('b');
+    network.poll('a');
+    assert_eq!(network.pages(), ["port:s:a:1"]);
 }
 
 #[test]
