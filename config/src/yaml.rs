@@ -4,7 +4,8 @@
 
 mod builder;
 mod invisible;
-mod reindent;
+mod repair;
+mod stand_ins;
 #[cfg(test)]
 mod tests;
 mod write;
@@ -16,7 +17,8 @@ use saphyr_parser::{Event, Parser};
 use super::location::{Location, Source, SourceId, Sources, Tree};
 use builder::Builder;
 use invisible::find_hidden_cause;
-pub use reindent::reindented;
+pub use repair::repaired;
+pub use stand_ins::restored;
 pub use write::{plain_or_quoted, to_yaml};
 
 /// The maximum nesting depth.
@@ -62,28 +64,32 @@ pub(crate) fn parse_as_written(text: &str, source: SourceId, budget: &mut usize)
     parse_leniently(text, source, budget, true)
 }
 
-/// Parses a text again if it is valid only after [`reindented`].
+/// Parses a text again if it is valid only once it is [`repaired`].
 fn parse_leniently(text: &str, source: SourceId, budget: &mut usize, as_written: bool) -> Parsed {
     let (text, before) = (text.trim_start_matches('\u{feff}'), *budget);
-    let mut attempt = |text: &str| {
+    let mut attempt = |text: &str, is_repaired: bool| {
         *budget = before;
         let mut builder = Builder::new(source, budget);
         builder.as_written = as_written;
-        build(text, builder)
+        build(text, is_repaired, builder)
     };
-    let parsed = attempt(text);
-    match parsed.aborted.then(|| reindented(text)) {
-        Some(Cow::Owned(text)) => attempt(&text),
+    let parsed = attempt(text, false);
+    match parsed.aborted.then(|| repaired(text)) {
+        Some(Cow::Owned(text)) => attempt(&text, true),
         _ => parsed,
     }
 }
 
-fn build(text: &str, mut builder: Builder<'_>) -> Parsed {
+fn build(text: &str, is_repaired: bool, mut builder: Builder<'_>) -> Parsed {
     let text = &*without_surrogates(text);
     let mut parser = Parser::new_from_str(text);
     while let Some(next) = parser.next_event() {
         let done = match next {
             Ok((Event::StreamEnd, _)) => break,
+            Ok((Event::Scalar(text, style, anchor, tag), span)) if is_repaired => {
+                let scalar = Event::Scalar(restored(text), style, anchor, tag);
+                builder.handle(scalar, line(span.start.line()))
+            }
             Ok((event, span)) => builder.handle(event, line(span.start.line())),
             Err(error) => {
                 let at = error.marker().line();

@@ -24,7 +24,7 @@ pub(crate) fn documents(file: &[u8]) -> Result<Vec<Value>, usize> {
     if let Ok(document) = serde_json::from_str(&text) {
         return Ok(vec![document]);
     }
-    let text = config::yaml::reindented(&text);
+    let text = config::yaml::repaired(&text);
     let parser = Parser::new_from_str(&text);
     let mut reader = Reader { parser, anchors: BTreeMap::new(), size: 0, line: 1 };
     let mut documents = Vec::new();
@@ -70,6 +70,7 @@ impl<'a> Reader<'a> {
         }
         let (value, anchor) = match event {
             Event::Scalar(text, style, anchor, _) => {
+                let text = config::yaml::restored(text);
                 self.size += text.len();
                 (scalar(&text, style == ScalarStyle::Plain), anchor)
             }
@@ -176,6 +177,12 @@ mod tests {
     fn list_may_end_below_its_key() {
         let expected = json!({"exec": {"args": ["token"]}});
         assert_eq!(documents(b"exec:\n  args: [\n  token\n  ]\n"), Ok(vec![expected]));
+    }
+
+    #[test]
+    fn unprintable_characters_are_text() {
+        let expected = json!({"name": "a\u{9e}"});
+        assert_eq!(documents("# \u{80}\nname: a\u{9e}\n".as_bytes()), Ok(vec![expected]));
     }
 
     #[test]
