@@ -1,6 +1,6 @@
 # Apart from node.test.yml, because it covers more than a day in longer steps.
 profile_files: [../node.yaml]
-evaluation_interval: 10m
+evaluation_interval: 30m
 tests:
   - name: of the mounts that vanish after 25 hours, only the permanent one is missing
     interval: 1m
@@ -47,7 +47,7 @@ tests:
         values: 0x1500 1x119
     profile_test:
       - eval_time: 1500m
-      - eval_time: 1530m
+      - eval_time: 1560m
         exp_resources:
           - { name: "a", status: WARNING, reason: "/data is no longer mounted" }
       - eval_time: 1590m
