@@ -61,9 +61,9 @@ pub(super) fn find<'a>(list: &'a Value, old: &Value, keys: &[&str]) -> Result<&'
     found.with_context(|| format!("missing: {old}"))
 }
 
-/// Returns true for probed resources, whose targets no longer exist, so their health changes after startup.
+/// Returns true for probed resources, whose alerts change with the first check. Only `api:` resources have no check.
 fn is_probed(id: &Value) -> bool {
-    id.as_str().is_some_and(|id| id.starts_with("endpoint:"))
+    id.as_str().is_some_and(|id| !id.starts_with("api:"))
 }
 
 impl Fixture {
